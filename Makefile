@@ -83,7 +83,7 @@ package:
 
 check-deploy: package
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
-	@tests/deploy/check.py $(BUILD)
+	@tests/system/deploy/check.py $(BUILD)
 
 test: build
 	@ctest --test-dir $(BUILD) --output-on-failure -j $(JOBS)
@@ -132,7 +132,7 @@ format: deps
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
 
 clean:
 	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy

@@ -74,7 +74,7 @@ struct ViewUpdate {
 }
 
 struct MoveReport {
-  # See move_report in runtime/cluster/controller_client.hpp.
+  # See move_report in runtime/node/controller_client.hpp.
   group @0 :Text;
   partition @1 :UInt32;
   assignmentVersion @2 :UInt64;
@@ -176,7 +176,7 @@ struct JoinProbe {           # Sent to the new node's address. The reply has the
 struct ClusterMetadata {     # The only record of the metadata group.
   viewVersion @0 :UInt64;
   view @1 :Data;
-  authority @2 :Text;        # See cluster_metadata in actors/node/metadata/controller_rules.hpp.
+  authority @2 :Text;        # See cluster_metadata in actors/cluster/controller_rules.hpp.
   joinAttempts @3 :List(UInt64);  # Pairs of a node id and an attempt id.
 }
 

@@ -1,6 +1,6 @@
 #include "runtime/metrics.hpp"
 
-#include "runtime/telemetry/latency_histogram.hpp"
+#include "runtime/latency_histogram.hpp"
 
 #include <prometheus/counter.h>
 #include <prometheus/gauge.h>

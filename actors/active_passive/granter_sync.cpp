@@ -1,6 +1,6 @@
 #include "actors/active_passive/granter_sync.hpp"
 
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>

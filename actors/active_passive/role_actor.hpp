@@ -14,7 +14,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/active_passive/group_view.hpp"
+#include "actors/active_passive/group_tracker.hpp"
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/replica/supervised_role.hpp"
 

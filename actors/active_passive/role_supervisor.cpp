@@ -5,7 +5,7 @@
 #include "actors/active_passive/ineligible.hpp"
 #include "actors/active_passive/passive.hpp"
 #include "actors/replica/replica_interface.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>

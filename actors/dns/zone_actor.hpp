@@ -12,8 +12,8 @@
 /// actor publishes the first table once every backend has a local or remote check result, or at the
 /// latest after the longest check timeout plus one heartbeat interval.
 
-#include "actors/dns/health_view.hpp"
-#include "actors/node/health/health_checker.hpp"
+#include "actors/dns/health_table.hpp"
+#include "actors/health/health_checker.hpp"
 #include "runtime/dns/answer_table.hpp"
 #include "runtime/node/context.hpp"
 

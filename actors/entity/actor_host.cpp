@@ -4,8 +4,8 @@
 #include <understudy/service.hpp>
 
 #include "actors/client/actor_transport.hpp"
-#include "actors/entity/actor_gateway.hpp"
-#include "runtime/service/execute.hpp"
+#include "actors/entity/actor_proxy.hpp"
+#include "runtime/node/execute.hpp"
 
 #include <caf/actor_system.hpp>
 

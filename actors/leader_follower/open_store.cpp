@@ -5,7 +5,7 @@
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/storage/journal/sync_journal.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"

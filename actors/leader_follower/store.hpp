@@ -22,7 +22,7 @@
 #include "actors/replica/change_feed.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/storage/loss_journal/loss_journal.hpp"
+#include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>

@@ -3,10 +3,10 @@
 #include "actors/client/subscription.hpp"
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
-#include "actors/node/partitions/replica_factory.hpp"
+#include "actors/partitions/replica_factory.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/node/execute.hpp"
 
 #include <algorithm>
 #include <set>

@@ -1,7 +1,7 @@
 #include "actors/node/stopped_node.hpp"
 
-#include "actors/node/partitions/replica_directory.hpp"
-#include "actors/node/partitions/replica_factory.hpp"
+#include "actors/partitions/replica_directory.hpp"
+#include "actors/partitions/replica_factory.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"

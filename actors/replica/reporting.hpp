@@ -6,7 +6,7 @@
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/storage/loss_journal/loss_journal.hpp"
+#include "runtime/loss_journal/loss_journal.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/service/execute.hpp"
+#include "runtime/node/execute.hpp"
 
 #include <algorithm>
 #include <stdexcept>

@@ -1,7 +1,7 @@
 #include "actors/testkit/actor_harness.hpp"
 
 #include "actors/client/actor_transport.hpp"
-#include "actors/entity/actor_gateway.hpp"
+#include "actors/entity/actor_proxy.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <stdexcept>

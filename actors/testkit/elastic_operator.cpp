@@ -1,7 +1,7 @@
 #include "actors/testkit/elastic_operator.hpp"
 
-#include "actors/node/metadata/planner.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "actors/cluster/planner.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 

@@ -4,7 +4,7 @@
 
 #include "actors/testkit/probe_state.hpp"
 #include "runtime/entity/invocation.hpp"
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 
 #include <chrono>
 #include <deque>

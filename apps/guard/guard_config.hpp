@@ -7,9 +7,9 @@
 #include <understudy/config.hpp>
 
 #include "actors/active_passive/group.hpp"
-#include "runtime/cluster/health_check.hpp"
+#include "runtime/config/health_check.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/config/ip_prefix.hpp"
+#include "runtime/ports/ip_prefix.hpp"
 
 #include <chrono>
 #include <map>

@@ -4,7 +4,7 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
-#include "actors/node/health/health_checker.hpp"
+#include "actors/health/health_checker.hpp"
 #include "runtime/live/probes/live_command.hpp"
 
 #include <caf/actor_system.hpp>

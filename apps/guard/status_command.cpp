@@ -1,5 +1,5 @@
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/status/cluster_status.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/status/cluster_status.hpp"
 #include "actors/replica/reporting.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"

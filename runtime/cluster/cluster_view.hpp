@@ -3,7 +3,7 @@
 /// that store each partition.
 ///
 /// The view is the only node list of a running node. The metadata group commits each version, and
-/// every node stores a version before it acts on that version (actors/node/metadata/). The view has
+/// every node stores a version before it acts on that version (actors/cluster/). The view has
 /// one assignment for each partition, singleton and group of virtual addresses. Replicas follow
 /// their assignment by themselves, so no request depends on the metadata group.
 ///
@@ -67,7 +67,7 @@ enum class group_kind : std::uint8_t {
   lease,         ///< The nodes that grant the lease of a singleton or of virtual addresses.
 };
 
-/// The step of a move. actors/node/metadata/move_steps.hpp has the transitions.
+/// The step of a move. actors/cluster/move_steps.hpp has the transitions.
 enum class move_step : std::uint8_t {
   none,
   /// Multi-writer: the joining node copies the records, and counts toward no quorum.

@@ -3,7 +3,7 @@
 /// group.
 
 #include "runtime/config/group_config.hpp"
-#include "runtime/config/ip_prefix.hpp"
+#include "runtime/ports/ip_prefix.hpp"
 
 #include <array>
 #include <chrono>

@@ -7,7 +7,7 @@
 /// `host`, `status_min` and `status_max`. A command check requires `command = ["/path",
 /// "argument"]`.
 
-#include "runtime/cluster/health_check.hpp"
+#include "runtime/config/health_check.hpp"
 #include "runtime/config/toml_reader.hpp"
 
 namespace understudy {

@@ -1,6 +1,6 @@
 #include <understudy/config.hpp>
 
-#include "runtime/cluster/failure_domains.hpp"
+#include "runtime/config/failure_domains.hpp"
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"

@@ -3,7 +3,7 @@
 /// node. Virtual IP addresses and cluster singletons (actors with one instance per cluster) share
 /// these settings.
 
-#include "runtime/node/timing.hpp"
+#include "runtime/config/timing.hpp"
 
 #include <chrono>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
 /// The table of replication patterns, the ways in which a service can be replicated. For each
 /// pattern, the table holds the configuration rules, the name of the data directory and the terms
-/// for command output. actors/node/partitions/replica_factory.cpp starts the replicas.
+/// for command output. actors/partitions/replica_factory.cpp starts the replicas.
 
 #include "runtime/service/acknowledgement.hpp"
 

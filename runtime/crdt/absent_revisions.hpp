@@ -11,7 +11,7 @@
 /// have been modified.
 
 #include "runtime/crdt/version_vector.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 
 #include <cstdint>
 #include <string_view>

@@ -2,7 +2,7 @@
 
 #include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>

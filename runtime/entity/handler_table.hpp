@@ -6,7 +6,7 @@
 #include <understudy/ref.hpp>
 
 #include "runtime/entity/invocation.hpp"
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 
 #include <type_traits>
 #include <typeinfo>

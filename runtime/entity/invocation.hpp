@@ -5,7 +5,7 @@
 
 #include <understudy/record.hpp>
 
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>

@@ -10,7 +10,7 @@
 /// The index only says where to look. Each request of the relay checks the records again.
 /// Thread-safe.
 
-#include "runtime/entity/hidden_keys.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 

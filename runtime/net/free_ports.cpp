@@ -1,6 +1,6 @@
 #include "runtime/net/free_ports.hpp"
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <deque>
 #include <mutex>

@@ -13,7 +13,7 @@
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/handler_error_log.hpp"
 #include "runtime/node/inspection.hpp"
-#include "runtime/node/timing.hpp"
+#include "runtime/config/timing.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/ports/clock.hpp"

@@ -7,7 +7,7 @@
 /// the file `crashes` in the data directory. After the restart, the node announces its crashes to
 /// the other nodes (actors/entity/crash_reporter.hpp), and each node counts the crashes of all
 /// nodes. A handler that never returns counts too, because the stall detector then sends SIGABRT to
-/// the handler's thread (runtime/live/stall_detector.hpp).
+/// the handler's thread (runtime/posix/stall_detector.hpp).
 ///
 /// The evidence is exact: a failover, a power loss or `kill -9` never counts against any work. The
 /// ledger therefore does not detect work that the kernel's out-of-memory killer ends.

@@ -18,7 +18,7 @@
 
 #include <understudy/error.hpp>
 
-#include "runtime/config/ip_prefix.hpp"
+#include "runtime/ports/ip_prefix.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <caf/actor.hpp>

@@ -5,7 +5,7 @@
 /// A handler reads through a record_view, which consults the write set before the stored records,
 /// so a request reads its own writes. The write set owns its keys and values.
 
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>

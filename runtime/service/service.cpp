@@ -1,6 +1,6 @@
 #include <understudy/service.hpp>
 
-#include "runtime/entity/hidden_keys.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
 #include "runtime/service/import_records.hpp"
 

@@ -22,7 +22,7 @@
 
 #include "runtime/coverage.hpp"
 #include "runtime/node/program.hpp"
-#include "runtime/node/timing.hpp"
+#include "runtime/config/timing.hpp"
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "runtime/simulation/faults/timeline.hpp"
 #include "runtime/simulation/ports/sim_network.hpp"

@@ -12,7 +12,7 @@
 #include "runtime/metrics.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/log_sink.hpp"
-#include "runtime/telemetry/latency_histogram.hpp"
+#include "runtime/latency_histogram.hpp"
 #include "runtime/telemetry/request_result.hpp"
 
 #include <compare>

@@ -100,8 +100,8 @@ fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live
             PRODUCT runtime/net/tls/tls_channel.cpp runtime/net/tls/tls_credentials.cpp runtime/net/tls/pem.cpp
                     runtime/net/tls/certificate_authority.cpp runtime/net/datagrams/datagram_keyring.cpp
-                    runtime/net/socket.cpp runtime/live/posix_error.cpp runtime/config/endpoint.cpp
-                    runtime/config/ip_prefix.cpp runtime/live/atomic_file.cpp
+                    runtime/posix/socket.cpp runtime/posix/posix_error.cpp runtime/config/endpoint.cpp
+                    runtime/ports/ip_prefix.cpp runtime/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
             SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_json app_test_schemas
@@ -113,7 +113,7 @@ fuzz_target(http
             PRODUCT runtime/net/http/request_filter.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
             LIBRARIES -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
-            SOURCES tests/fuzz/dns_fuzz.cpp tests/dns/sample_zone.cpp LINK us_runtime ${LDNS_LIBRARY}
+            SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_runtime ${LDNS_LIBRARY}
             PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp
-                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/config/ip_prefix.cpp
+                    runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/ports/ip_prefix.cpp
             LIBRARIES -lldns -lfmt)

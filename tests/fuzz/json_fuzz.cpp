@@ -12,7 +12,7 @@
 #include <cmath>
 #include <cstdint>
 
-#include "tests/app/json_test.capnp.h"
+#include "tests/runtime/json/json_test.capnp.h"
 
 namespace {
 

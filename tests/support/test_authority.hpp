@@ -4,7 +4,7 @@
 
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
-#include "tests/live/temporary_directory.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <stdexcept>
 #include <string>

@@ -28,7 +28,7 @@ const std::vector<banned>& banned_words() {
       {"system_clock::now", product, live, "use the clock port"},
       {"high_resolution_clock", everything, {}, "use the clock port"},
       {"clock_gettime", product, live, "use the clock port"},
-      {"gettimeofday", everything, {"tests/determinism/"}, "use the clock port"},
+      {"gettimeofday", everything, {"tests/system/determinism/"}, "use the clock port"},
       {"sleep_for", everything, real_time, "wait for an event"},
       {"sleep_until", everything, real_time, "wait for an event"},
       {"usleep(", everything, real_time, "wait for an event"},

@@ -13,7 +13,7 @@ namespace {
 
 /// Folders whose code runs only on real machines: live ports, sockets and HTTP.
 constexpr std::array<std::string_view, 4> outside{"runtime/live/", "runtime/net/",
-                                                  "actors/node/admin/", "actors/node/status/"};
+                                                  "actors/http/", "actors/status/"};
 
 bool simulated(const source_file& file) {
   const auto in = [&](std::string_view folder) { return file.in(folder); };

@@ -39,7 +39,7 @@ std::string_view implementation_of(std::string_view path) {
 
 /// Returns true for code that assembles a node, and therefore chooses the port implementations.
 bool assembles_nodes(std::string_view path) {
-  return (path.starts_with("actors/node/") && !path.starts_with("actors/node/health/")) ||
+  return (path.starts_with("actors/node/") && !path.starts_with("actors/health/")) ||
          path.starts_with("actors/testkit/") || path.starts_with("actors/include/");
 }
 

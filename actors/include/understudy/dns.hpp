@@ -12,7 +12,7 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/cluster/health_check.hpp"  // IWYU pragma: export
+#include "runtime/config/health_check.hpp"  // IWYU pragma: export
 #include "runtime/dns/zone.hpp"              // IWYU pragma: export
 #include "runtime/ports/prober.hpp"          // IWYU pragma: export
 

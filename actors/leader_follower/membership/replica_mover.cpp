@@ -3,7 +3,7 @@
 #include "actors/leader_follower/leader.hpp"
 #include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 

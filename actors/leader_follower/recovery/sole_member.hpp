@@ -6,7 +6,7 @@
 /// any uncommitted configuration. At its next start, the replica elects itself and commits the log.
 ///
 /// This breaks Raft's guarantees: entries that only the other members have are lost. The caller
-/// must keep the former members away (actors/node/forced_recovery.hpp). Both functions block, and
+/// must keep the former members away (actors/cluster/forced_recovery.hpp). Both functions block, and
 /// need no actor system.
 ///
 /// Source: etcd's --force-new-cluster, and RecoverCluster() of hashicorp/raft.

@@ -4,7 +4,7 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 

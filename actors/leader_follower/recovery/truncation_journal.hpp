@@ -18,7 +18,7 @@
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/storage/loss_journal/loss.hpp"
+#include "runtime/loss_journal/loss.hpp"
 
 #include <functional>
 #include <string>

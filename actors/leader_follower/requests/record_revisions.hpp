@@ -12,7 +12,7 @@
 /// include the epoch (Raft term), so different leaders assign different revisions.
 
 #include "messages/ids.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -8,7 +8,7 @@
 /// restart. The table holds the newest `capacity` rejections.
 
 #include "messages/ids.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/node/execute.hpp"
 
 #include <cstddef>
 #include <deque>

@@ -11,7 +11,7 @@
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/node/execute.hpp"
 
 #include <functional>
 #include <optional>

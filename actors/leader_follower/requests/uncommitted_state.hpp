@@ -14,7 +14,7 @@
 #include "actors/leader_follower/requests/record_revisions.hpp"
 #include "actors/leader_follower/store.hpp"
 #include "actors/replica/sequence_map.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 
 #include <array>
 #include <deque>

@@ -7,7 +7,7 @@
 /// record unless every later write was built on the previous write. A false suspicion is harmless.
 
 #include "runtime/crdt/records.hpp"
-#include "runtime/keyed_hash.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 
 #include <set>
 #include <string>

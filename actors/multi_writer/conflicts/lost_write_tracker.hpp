@@ -16,8 +16,8 @@
 #include "actors/multi_writer/conflicts/conflict_audit.hpp"
 #include "actors/multi_writer/conflicts/conflict_history.hpp"
 #include "actors/multi_writer/conflicts/log_salvage.hpp"
-#include "runtime/storage/loss_journal/conflict_list.hpp"
-#include "runtime/storage/loss_journal/loss_journal.hpp"
+#include "runtime/loss_journal/conflict_list.hpp"
+#include "runtime/loss_journal/loss_journal.hpp"
 
 #include <map>
 #include <optional>

@@ -9,7 +9,7 @@
 #include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
 #include "actors/multi_writer/moves/move_rules.hpp"
 #include "actors/replica/catch_up_tracker.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <optional>
 #include <string>

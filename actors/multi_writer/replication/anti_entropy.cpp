@@ -1,7 +1,7 @@
 #include "actors/multi_writer/replication/anti_entropy.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "actors/multi_writer/routing/replica_tracker.hpp"
 
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -4,7 +4,7 @@
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
-#include "runtime/storage/loss_journal/conflict_list.hpp"
+#include "runtime/loss_journal/conflict_list.hpp"
 
 #include <algorithm>
 

@@ -15,7 +15,7 @@
 #include "actors/replica/change_feed.hpp"
 #include "runtime/crdt/request_view.hpp"
 #include "runtime/storage/log/log_files.hpp"
-#include "runtime/storage/loss_journal/loss_journal.hpp"
+#include "runtime/loss_journal/loss_journal.hpp"
 
 #include <array>
 #include <memory>

@@ -1,12 +1,12 @@
 #include "apps/cli/commands/backup_commands.hpp"
 
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/backup/backup_api.hpp"
-#include "actors/node/backup/restore_backup.hpp"
-#include "actors/node/backup/take_backup.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/backup_api.hpp"
+#include "actors/backup/restore_backup.hpp"
+#include "actors/backup/take_backup.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "runtime/live/atomic_file.hpp"
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/atomic_file.hpp"
+#include "runtime/posix/posix_error.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "actors/node/admin/admin_client.hpp"
+#include "actors/http/admin_client.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/net/http/entity_path.hpp"

@@ -1,6 +1,6 @@
 // The subcommand `dead-letters`: lists, replays and discards the messages that have failed.
 
-#include "actors/node/admin/admin_client.hpp"
+#include "actors/http/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-#include "actors/node/cluster_status.capnp.h"
+#include "actors/status/cluster_status.capnp.h"
 
 namespace understudy {
 

@@ -1,12 +1,12 @@
 #include "apps/cli/commands/discovery.hpp"
 
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/nodes_api.hpp"
-#include "actors/node/status/cluster_health.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/nodes_api.hpp"
+#include "actors/status/cluster_health.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/config/received_config.hpp"
+#include "runtime/cluster/received_config.hpp"
 
 #include <capnp/serialize.h>
 
@@ -15,7 +15,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "actors/node/cluster_status.capnp.h"
+#include "actors/status/cluster_status.capnp.h"
 
 namespace understudy {
 

@@ -5,7 +5,7 @@
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/json/json.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "runtime/net/http/entity_path.hpp"
 
 #include <capnp/dynamic.h>

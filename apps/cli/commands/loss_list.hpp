@@ -6,8 +6,8 @@
 #include <understudy/app.hpp>
 
 #include "runtime/net/http/message.hpp"
-#include "runtime/storage/loss_journal/conflict_list.hpp"
-#include "runtime/storage/loss_journal/loss_files.hpp"
+#include "runtime/loss_journal/conflict_list.hpp"
+#include "runtime/loss_journal/loss_files.hpp"
 
 #include <map>
 #include <optional>

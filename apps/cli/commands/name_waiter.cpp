@@ -1,9 +1,9 @@
 #include "apps/cli/commands/name_waiter.hpp"
 
-#include "actors/node/admin/admin_responses.hpp"
+#include "actors/http/admin_responses.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/live/live_clock.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
 #include <algorithm>

@@ -9,7 +9,7 @@
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/net/http/http_server.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <mutex>
 #include <optional>

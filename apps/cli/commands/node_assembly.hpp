@@ -5,7 +5,7 @@
 /// signals and the order of startup and shutdown. A node_assembly owns the program's actors and the
 /// resources that only those actors use. One implementation runs an `app`, and one runs `guard`.
 
-#include "actors/node/admin/admin_api.hpp"
+#include "actors/http/admin_api.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/live/live_node.hpp"
 

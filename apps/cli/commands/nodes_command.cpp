@@ -1,7 +1,7 @@
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/nodes_api.hpp"
-#include "actors/node/status/cluster_health.hpp"
-#include "actors/node/status/verdict.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/nodes_api.hpp"
+#include "actors/status/cluster_health.hpp"
+#include "actors/status/verdict.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <thread>
 
-#include "actors/node/cluster_status.capnp.h"
+#include "actors/status/cluster_status.capnp.h"
 
 namespace understudy {
 

@@ -1,11 +1,11 @@
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/forced_recovery.hpp"
-#include "actors/node/lost_nodes_recovery.hpp"
-#include "actors/node/status/cluster_status.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/cluster/forced_recovery.hpp"
+#include "actors/cluster/lost_nodes_recovery.hpp"
+#include "actors/status/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
-#include "runtime/live/live_disk.hpp"
-#include "runtime/live/live_random.hpp"
+#include "runtime/posix/live_disk.hpp"
+#include "runtime/posix/live_random.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>

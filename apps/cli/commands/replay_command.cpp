@@ -1,10 +1,10 @@
-#include "actors/node/admin/admin_client.hpp"
-#include "actors/node/admin/admin_responses.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/admin_responses.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/live/live_clock.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/live_disk.hpp"
 
 #include <fmt/format.h>
 

@@ -1,6 +1,6 @@
-#include "actors/node/admin/admin_actor.hpp"
-#include "actors/node/admin/admin_api.hpp"
-#include "actors/node/metadata/metadata_group.hpp"
+#include "actors/status/admin_actor.hpp"
+#include "actors/http/admin_api.hpp"
+#include "actors/cluster/metadata_group.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/commands/commands.hpp"
@@ -14,7 +14,7 @@
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/join/join_client.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <deque>

@@ -2,8 +2,8 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/config/toml_file.hpp"
-#include "runtime/live/atomic_file.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/atomic_file.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <fmt/format.h>

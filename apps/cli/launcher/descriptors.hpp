@@ -4,7 +4,7 @@
 ///
 /// Functions that create a descriptor throw std::system_error on failure.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <chrono>
 #include <initializer_list>

@@ -1,10 +1,10 @@
 #include "apps/cli/launcher/launcher.hpp"
 
-#include "actors/node/admin/admin_client.hpp"
+#include "actors/http/admin_client.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_disk.hpp"
 
 #include <fmt/format.h>
 

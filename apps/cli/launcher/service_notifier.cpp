@@ -1,6 +1,6 @@
 #include "apps/cli/launcher/service_notifier.hpp"
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <cerrno>
 #include <cstddef>

@@ -2,7 +2,7 @@
 
 #include "actors/replica/partition_files.hpp"
 #include "runtime/config/patterns.hpp"
-#include "runtime/storage/loss_journal/loss_files.hpp"
+#include "runtime/loss_journal/loss_files.hpp"
 
 #include <capnp/serialize.h>
 

@@ -33,7 +33,7 @@
 
 #include <understudy/record.hpp>
 
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 #include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"      // IWYU pragma: export
 #include "runtime/service/key_set.hpp"  // IWYU pragma: export

@@ -5,7 +5,7 @@
 #include <understudy/error.hpp>
 
 #include "runtime/live/addresses/neighbour_packets.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <optional>
 

@@ -2,7 +2,7 @@
 
 #include "runtime/live/memory/allocator.hpp"
 #include "runtime/live/memory/cgroup.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/storage/state/record_heap.hpp"
 
 #include <algorithm>

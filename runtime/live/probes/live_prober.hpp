@@ -6,7 +6,7 @@
 /// together with its process group and then reaped. No results are delivered after the prober is
 /// destroyed.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/ports/prober.hpp"
 
 #include <memory>

@@ -1,5 +1,5 @@
 // Implements health check probes that run an external command.
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/posix_error.hpp"
 #include "runtime/live/probes/live_command.hpp"
 #include "runtime/live/probes/probe_job.hpp"
 

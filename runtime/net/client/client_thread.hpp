@@ -7,7 +7,7 @@
 /// same timeout, so a waiting call never expires before a running call.
 
 #include "runtime/net/client/call_runner.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <future>
 #include <list>

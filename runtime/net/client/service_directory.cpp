@@ -1,6 +1,6 @@
 #include "runtime/net/client/service_directory.hpp"
 
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/entity_path.hpp"
 

@@ -1,6 +1,6 @@
 #include "runtime/net/client/watch_runner.hpp"
 
-#include "runtime/entity/receiver_info.hpp"
+#include "runtime/service/receiver_info.hpp"
 #include "runtime/net/http/tls_stream.hpp"
 
 namespace understudy::outside {

@@ -3,7 +3,7 @@
 /// server. A thread resolves the host names again every second, because a machine or a container
 /// may return with a new IP address. After a failed lookup, the previous addresses stay in use.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <map>
 #include <mutex>

@@ -1,8 +1,8 @@
 #include "runtime/net/datagrams/datagram_transport.hpp"
 
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/live/live_clock.hpp"
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/posix_error.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 

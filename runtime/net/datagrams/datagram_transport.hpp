@@ -13,7 +13,7 @@
 #include <understudy/config.hpp>
 
 #include "messages/wire.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <functional>

@@ -1,7 +1,7 @@
 #include "runtime/net/datagrams/key_exchange.hpp"
 
-#include "runtime/live/live_clock.hpp"
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/posix_error.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
 #include <poll.h>

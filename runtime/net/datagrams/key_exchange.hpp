@@ -18,7 +18,7 @@
 #include "runtime/net/datagrams/address_cache.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/log_limiter.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"

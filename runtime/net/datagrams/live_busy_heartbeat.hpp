@@ -21,8 +21,8 @@
 /// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
 /// failure, and a warning is logged once.
 
-#include "runtime/live/live_clock.hpp"
-#include "runtime/live/stall_detector.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/stall_detector.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"

@@ -3,7 +3,7 @@
 /// this folder.
 
 #include "runtime/net/http/http_server.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <atomic>
 #include <condition_variable>

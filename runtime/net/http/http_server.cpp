@@ -11,7 +11,7 @@
 #include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_limit.hpp"
-#include "runtime/users/user_directory.hpp"
+#include "runtime/cluster/user_directory.hpp"
 
 #include <kj/async-unix.h>
 #include <kj/compat/http.h>

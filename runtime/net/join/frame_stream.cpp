@@ -1,6 +1,6 @@
 #include "runtime/net/join/frame_stream.hpp"
 
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/posix_error.hpp"
 
 #include <algorithm>
 #include <array>

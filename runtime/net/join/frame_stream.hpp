@@ -3,7 +3,7 @@
 /// links. All functions block, and fail at the stream's deadline or when the stream is cancelled.
 
 #include "messages/wire.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
 
 #include <chrono>

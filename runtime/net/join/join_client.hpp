@@ -7,7 +7,7 @@
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/join_token.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
 #include <optional>

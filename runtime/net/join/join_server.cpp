@@ -2,7 +2,7 @@
 
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"

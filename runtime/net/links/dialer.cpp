@@ -1,7 +1,7 @@
 #include "runtime/net/links/dialer.hpp"
 
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/live/posix_error.hpp"
+#include "runtime/posix/posix_error.hpp"
 
 #include <poll.h>
 #include <sys/eventfd.h>

@@ -6,7 +6,7 @@
 /// thread, and an unreachable host never delays the attempt for another host. Each attempt resolves
 /// the host name again, because a container returns under the same name with a new IP address.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <atomic>
 #include <functional>

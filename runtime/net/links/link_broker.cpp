@@ -2,7 +2,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/cluster/controller_client.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/tls/certificate_store.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/net/links/link_connection.hpp"
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 namespace understudy {
 

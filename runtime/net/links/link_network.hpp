@@ -5,7 +5,7 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/net/links/outbox.hpp"
+#include "runtime/net/links/send_queue.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/network.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "runtime/net/links/frame_stager.hpp"
 #include "runtime/net/links/link_connection.hpp"
-#include "runtime/net/links/outbox.hpp"
+#include "runtime/net/links/send_queue.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/io/fwd.hpp>

@@ -3,7 +3,7 @@
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
-#include "runtime/node/data_directory_monitor.hpp"
+#include "actors/node/data_directory_monitor.hpp"
 
 #include <fmt/format.h>
 

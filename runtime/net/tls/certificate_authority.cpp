@@ -1,8 +1,8 @@
 #include "runtime/net/tls/certificate_authority.hpp"
 
-#include "runtime/live/atomic_file.hpp"
-#include "runtime/live/posix_error.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/atomic_file.hpp"
+#include "runtime/posix/posix_error.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>

@@ -1,7 +1,7 @@
 #include "runtime/net/tls/pem.hpp"
 
-#include "runtime/live/posix_error.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/posix_error.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <fmt/format.h>
 #include <openssl/err.h>

@@ -6,7 +6,7 @@
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/users/user_directory.hpp"
+#include "runtime/cluster/user_directory.hpp"
 
 #include <ctime>
 #include <deque>

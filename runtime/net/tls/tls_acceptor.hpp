@@ -15,7 +15,7 @@
 /// - At `connections_max`, a new connection displaces the connection that has waited longest for
 ///   its client.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
 #include "runtime/users/user_table.hpp"
 

@@ -1,6 +1,6 @@
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 
-#include "runtime/node/data_directory_monitor.hpp"
+#include "actors/node/data_directory_monitor.hpp"
 #include "runtime/simulation/world.hpp"
 
 namespace understudy::sim {

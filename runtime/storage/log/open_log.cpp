@@ -1,4 +1,4 @@
-#include "runtime/storage/journal/sync_journal.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segmented_log.hpp"
 

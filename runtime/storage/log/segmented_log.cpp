@@ -3,7 +3,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/storage/journal/sync_journal.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -10,7 +10,7 @@
 // - stop: SIGTERM, which causes a planned handover.
 //
 // Requires root. The keepalived rows require keepalived. The benchmark cleans up on exit.
-#include "tests/active_passive/guard_hosts.hpp"
+#include "tests/system/namespaces/guard_hosts.hpp"
 #include "tests/bench/failover/keepalived_hosts.hpp"
 
 #include <algorithm>

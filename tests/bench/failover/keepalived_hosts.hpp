@@ -1,7 +1,7 @@
 #pragma once
 /// Probed hosts that each run keepalived, the baseline for guard. The counterpart of guard_hosts.
 
-#include "tests/active_passive/probed_hosts.hpp"
+#include "tests/system/namespaces/probed_hosts.hpp"
 
 #include <map>
 #include <string>

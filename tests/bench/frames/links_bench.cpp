@@ -6,7 +6,7 @@
 // The process forks. The child is the echo node b, and the parent is the driver node a.
 #include "runtime/live/live_node.hpp"
 #include "runtime/net/free_ports.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "tests/bench/frames/frame_actors.hpp"
 
 #include <caf/send.hpp>

@@ -3,7 +3,7 @@
 //
 // Usage: kv_catch_up_bench [MIB=1024] [CLIENTS=16] [ROUNDS=3]
 #include "tests/bench/kv/closed_loop.hpp"
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <algorithm>
 #include <chrono>

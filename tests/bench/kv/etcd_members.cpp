@@ -1,6 +1,6 @@
 #include "tests/bench/kv/etcd_members.hpp"
 
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <arpa/inet.h>
 #include <array>

@@ -5,8 +5,8 @@
 // shows the noise of the disk and the scheduler.
 //
 // Usage: kv_failover_bench [ROUNDS=10] [kill|stop|term|lead] [PROFILE=local]
-#include "tests/cluster/process_cluster.hpp"
-#include "tests/cluster/redis_client.hpp"
+#include "tests/support/process_cluster.hpp"
+#include "tests/support/redis_client.hpp"
 
 #include <algorithm>
 #include <cstdio>

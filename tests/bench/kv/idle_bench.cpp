@@ -2,7 +2,7 @@
 // service has no clients.
 //
 // Usage: kv_idle_bench [PARTITIONS=1] [SECONDS=20]
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <cstdio>
 #include <cstdlib>

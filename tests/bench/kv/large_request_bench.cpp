@@ -14,8 +14,8 @@
 // always wait for the disk, so a round with a slow sync is not meaningful. The exit code is 1 if
 // the leader changed or a large request failed.
 #include "tests/bench/kv/closed_loop.hpp"
-#include "tests/cluster/process_cluster.hpp"
-#include "tests/cluster/redis_client.hpp"
+#include "tests/support/process_cluster.hpp"
+#include "tests/support/redis_client.hpp"
 
 #include <algorithm>
 #include <array>

@@ -15,10 +15,10 @@
 // Without arguments, all measurements run, each for less than a minute. Every write is synced
 // before the reply.
 #include "tests/bench/kv/closed_loop.hpp"
-#include "tests/cluster/process_cluster.hpp"
-#include "tests/cluster/redis_client.hpp"
-#include "tests/kv/redis_process.hpp"
-#include "tests/live/temporary_directory.hpp"
+#include "tests/support/process_cluster.hpp"
+#include "tests/support/redis_client.hpp"
+#include "tests/apps/kv/frontend/redis_process.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <algorithm>
 #include <atomic>

@@ -3,7 +3,7 @@
 //
 // Usage: kv_leader_stability_bench [SECONDS=600] [CLIENTS=64] [PROFILE=local]
 #include "tests/bench/kv/closed_loop.hpp"
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <cstdio>
 #include <cstdlib>

@@ -20,10 +20,10 @@
 #include "tests/bench/kv/client_quorum_load.hpp"
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/bench/kv/etcd_members.hpp"
-#include "tests/cluster/process_cluster.hpp"
-#include "tests/cluster/redis_client.hpp"
-#include "tests/kv/redis_process.hpp"
-#include "tests/live/temporary_directory.hpp"
+#include "tests/support/process_cluster.hpp"
+#include "tests/support/redis_client.hpp"
+#include "tests/apps/kv/frontend/redis_process.hpp"
+#include "tests/support/temporary_directory.hpp"
 #include "tests/support/network_namespaces.hpp"
 
 #include <algorithm>

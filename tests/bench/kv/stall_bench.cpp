@@ -3,7 +3,7 @@
 //
 // Usage: kv_stall_bench [SECONDS=60] [CLIENTS=64]
 #include "tests/bench/kv/closed_loop.hpp"
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <algorithm>
 #include <atomic>

@@ -16,7 +16,7 @@
 // With ports, the benchmark measures the servers that listen on the ports, such as redis-server.
 // baselines.sh uses this mode to compare kv with Redis.
 #include "tests/bench/kv/load_series.hpp"
-#include "tests/cluster/process_cluster.hpp"
+#include "tests/support/process_cluster.hpp"
 
 #include <cstdio>
 #include <cstdlib>

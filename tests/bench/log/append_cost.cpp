@@ -1,6 +1,6 @@
 #include "tests/bench/log/append_cost.hpp"
 
-#include "tests/log/log_harness.hpp"
+#include "tests/runtime/storage/log/log_harness.hpp"
 
 #include <ctime>
 #include <stdexcept>

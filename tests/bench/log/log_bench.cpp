@@ -3,8 +3,8 @@
 // Usage: log_bench [SECONDS_A_RUN=1] [ROUNDS=3] [DIRECTORY on the disk to measure]
 //
 // The rounds are interleaved. For each load, the benchmark prints the run with the median rate.
-#include "runtime/live/live_clock.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "tests/bench/log/append_cost.hpp"
 #include "tests/bench/log/log_load.hpp"

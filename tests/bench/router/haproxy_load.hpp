@@ -2,7 +2,7 @@
 /// Runs HAProxy as a baseline in front of the router's backend processes. Each request uses HTTP on
 /// a new connection.
 
-#include "tests/router/live_load.hpp"
+#include "tests/system/actors/live_load.hpp"
 
 #include <string>
 

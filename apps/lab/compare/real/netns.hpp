@@ -9,7 +9,7 @@
 ///
 /// Failures throw std::runtime_error with a one-line message.
 
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <cstddef>
 #include <string>

@@ -1,7 +1,7 @@
 #include "apps/lab/compare/real/node_processes.hpp"
 
 #include "runtime/net/free_ports.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <algorithm>
 #include <csignal>

@@ -1,6 +1,6 @@
 #include "apps/lab/compare/real/tcp_client.hpp"
 
-#include "runtime/live/live_clock.hpp"
+#include "runtime/posix/live_clock.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>

@@ -11,7 +11,7 @@
 #include <understudy/error.hpp>
 
 #include "apps/cli/launcher/descriptors.hpp"
-#include "runtime/net/socket.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <functional>

@@ -2,7 +2,7 @@
 
 #include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "apps/lab/compare/real/understudy_system.hpp"
-#include "runtime/live/live_disk.hpp"
+#include "runtime/posix/live_disk.hpp"
 
 #include <charconv>
 #include <csignal>

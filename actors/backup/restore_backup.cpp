@@ -1,0 +1,218 @@
+#include "actors/backup/restore_backup.hpp"
+
+#include "actors/backup/acknowledged_writes.hpp"
+#include "runtime/entity/stored_record.hpp"
+#include "runtime/node/execute.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "messages/snapshot.capnp.h"
+
+namespace understudy::backup {
+
+namespace {
+
+using namespace std::chrono_literals;
+using partition_state = message::ImportRecords::State;
+
+constexpr int write_attempts_max = 10;
+
+/// Checks that the program assigns the keys of a block to the block's partition.
+status check_ownership(const service& owner, const partition_id& partition,
+                       std::string_view encoded) {
+  std::optional<std::string_view> foreign;
+  if (!partition.is_sole())
+    (void)decode_records(encoded, [&](std::string_view key, auto) {
+      if (!foreign && owner.owning_partition(key, partition.count) != partition.index)
+        foreign = key;
+    });
+  if (!foreign) return done{};
+  return failure{errc::invalid_input, "this program partitions " + owner.name() +
+                                          " differently than the backup: " +
+                                          foreign_key_message(owner, *foreign, partition)};
+}
+
+class restore_run {
+ public:
+  restore_run(const transport& nodes, const byte_source& file, const restore_options& options,
+              const manifest& content)
+      : file_(file), options_(options), content_(content), agents_(nodes, options.attempt_id) {}
+
+  status run() {
+    const auto is_loaded = check_cluster();
+    if (!is_loaded)
+      return failure{is_loaded.error().code, is_loaded.error().text + "; nothing was changed"};
+    auto outcome = *is_loaded ? status{done{}} : load();
+    if (outcome) outcome = run_step(step::FINISH);
+    if (!outcome)
+      return failure{outcome.error().code,
+                     "the restore was interrupted: " + outcome.error().text +
+                         "; the cluster rejects requests until you run the restore again"};
+    (void)synchronize_replicas(agents_,
+                               partitions_);  // The restore is complete even if a replica lags.
+    return done{};
+  }
+
+ private:
+  /// Returns true if an earlier attempt has already loaded this backup.
+  result<bool> check_cluster() {
+    if (auto connected = agents_.connect(); !connected) return connected.error();
+    if (!agents_.unreachable().empty())
+      return failure{errc::unreachable,
+                     "a restore needs all nodes: " + agents_.unreachable().front()};
+    for (const auto& [name, count] : content_.partitions) {
+      const auto found = agents_.services().find(name);
+      if (found == agents_.services().end())
+        return failure{errc::invalid_config,
+                       "the backup has the service " + name +
+                           ", which this cluster lacks or does not replicate"};
+      if (found->second.partitions != count)
+        return failure{errc::invalid_config,
+                       fmt::format("{0} has {1} partitions in the backup, and {2} in this cluster: "
+                                   "create the cluster with `partitions = {1}` in [service.{0}]",
+                                   name, count, found->second.partitions)};
+    }
+    partitions_ = agents_.partitions(
+        [this](const std::string& name, auto&) { return content_.partitions.contains(name); });
+    if (auto synchronized = synchronize(); !synchronized) return synchronized.error();
+    return inspect_partitions();
+  }
+
+  result<bool> inspect_partitions() {
+    std::optional<partition_name> occupied;
+    bool has_loaded = false;
+    bool needs_loading = false;
+    for (const auto& [partition, outcome] : agents_.run_anywhere(step::INSPECT, partitions_)) {
+      if (!outcome) return outcome.error();
+      const entities::stored_record<message::ImportRecords::Reply> reply{*outcome};
+      const auto state = reply->getState();
+      if (state == partition_state::OCCUPIED) occupied = occupied.value_or(partition);
+      if (state == partition_state::EMPTY || state == partition_state::OCCUPIED) continue;
+      const bool is_complete =
+          state == partition_state::LOADED && reply->getBackupId() == content_.backup_id;
+      (is_complete ? has_loaded : needs_loading) = true;
+    }
+    if (has_loaded && !needs_loading) return true;
+    if (!occupied) return false;
+    return failure{errc::invalid_input, "the cluster is not empty: " + occupied->text() +
+                                            " has records; restore into a new cluster"};
+  }
+
+  /// With several writers, a replica that lags could appear empty or lack the marker, and erasing
+  /// an earlier attempt at such a replica would spare some records.
+  status synchronize() {
+    return retry([this] { return synchronize_replicas(agents_, partitions_); });
+  }
+
+  status load() {
+    auto outcome = run_step(step::BEGIN);
+    if (outcome) outcome = synchronize();
+    if (outcome) outcome = write_records();
+    if (outcome) outcome = synchronize();
+    if (outcome) outcome = run_step(step::SEAL);
+    return outcome ? synchronize() : outcome;
+  }
+
+  status run_step(step action) {
+    return retry(
+        [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
+  }
+
+  status write_records() {
+    const auto read = read_file(
+        file_, {[this](const manifest& again) -> status {
+                  if (again.backup_id == content_.backup_id) return done{};
+                  return failure{errc::corrupted, file_.name + " has changed during the restore"};
+                },
+                [this](message::BackupRecords::Reader records, const totals& progress) {
+                  options_.on_progress(restore_phase::writing, progress);
+                  return add_records(records);
+                }});
+    return read ? flush() : read.error();
+  }
+
+  /// Regroups the records of consecutive blocks into writes of the size that the nodes prefer.
+  status add_records(message::BackupRecords::Reader records) {
+    const std::string name = records.getService();
+    const auto& layout = agents_.services().at(name);
+    const partition_name target{name, {records.getPartition(), layout.partitions}};
+    auto outcome = target == batch_target_ ? status{done{}} : flush();
+    batch_target_ = target;
+    (void)decode_records(text_of(records.getEncoded()), [&](auto key, auto value) {
+      if (!outcome) return;
+      if (batch_.size() + key.size() + value.size() > agents_.write_bytes_max()) outcome = flush();
+      encode_record(key, value, batch_);
+    });
+    return outcome;
+  }
+
+  /// Sends the batch to a node with a replica, and after an error to the next node.
+  status flush() {
+    const auto nodes = agents_.nodes();
+    auto next = static_cast<std::size_t>(
+        std::ranges::find_if(
+            nodes,
+            [this](auto& node) { return !agents_.stored_on(node, {batch_target_}).empty(); }) -
+        nodes.begin());
+    const auto written =
+        retry([&] { return agents_.write(nodes[next++ % nodes.size()], batch_target_, batch_); });
+    batch_.clear();
+    if (++flush_count_ % 16 == 0) agents_.keep_alive();
+    return written;
+  }
+
+  /// Repeats `action` after temporary errors, such as a failover or backpressure.
+  status retry(const std::function<status()>& action) const {
+    for (int attempt = 1;; ++attempt) {
+      auto outcome = action();
+      if (outcome || outcome.error().code != errc::unreachable || attempt == write_attempts_max)
+        return outcome;
+      agents_.wait(attempt * 50ms);
+    }
+  }
+
+  const byte_source& file_;
+  const restore_options& options_;
+  const manifest& content_;
+  agent_client agents_;
+  partition_set partitions_;
+  partition_name batch_target_;
+  std::string batch_;  ///< The encoded records of the next write.
+  std::uint64_t flush_count_ = 0;
+};
+
+}  // namespace
+
+result<restore_report> verify_backup(const byte_source& file, const restore_options& options) {
+  manifest content;
+  const auto size = read_file(
+      file, {[&](const manifest& found) -> status {
+               content = found;
+               return done{};
+             },
+             [&](message::BackupRecords::Reader records, const totals& progress) -> status {
+               options.on_progress(restore_phase::verifying, progress);
+               const std::string name = records.getService();
+               const auto owner = std::ranges::find(options.services, name, &service::name);
+               if (owner == options.services.end()) return done{};
+               return check_ownership(*owner, {records.getPartition(), content.partitions.at(name)},
+                                      text_of(records.getEncoded()));
+             }});
+  if (!size) return size.error();
+  return restore_report{std::move(content), *size};
+}
+
+result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
+                                      const restore_options& options) {
+  auto verified = verify_backup(file, options);
+  if (!verified)
+    return failure{verified.error().code, verified.error().text + "; nothing was changed"};
+  if (auto restored = restore_run{nodes, file, options, verified->content}.run(); !restored)
+    return restored.error();
+  return verified;
+}
+
+}  // namespace understudy::backup

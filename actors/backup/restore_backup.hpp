@@ -1,0 +1,44 @@
+#pragma once
+/// The protocol of the command `restore`, for every replication pattern:
+///
+///   1. verify   read the whole file, and compare its services with those of the cluster
+///   2. inspect  each partition must be empty, or belong to an interrupted restore
+///   3. begin    each partition stores a marker, and rejects all other requests from now on
+///   4. write    stream the records to the partitions, as replicated writes
+///   5. seal     each partition notes that all partitions are complete
+///   6. finish   each partition erases its marker, and serves requests
+///
+/// Nothing changes before step 3. A restore that is interrupted before the end of step 5 starts
+/// over when it is repeated. Afterwards, some partitions may already have accepted new writes, so a
+/// repeated restore only completes step 6. See runtime/service/import_records.hpp.
+
+#include <understudy/service.hpp>
+
+#include "actors/backup/agent_client.hpp"
+#include "actors/backup/backup_file.hpp"
+
+namespace understudy::backup {
+
+enum class restore_phase { verifying, writing };
+
+struct restore_options {
+  std::uint64_t attempt_id = 0;  ///< A random number.
+  /// The program's services, which define the partition of each key.
+  std::vector<service> services = {};
+  std::function<void(restore_phase, const totals&)> on_progress = [](auto, auto&) {};
+};
+
+struct restore_report {
+  manifest content;
+  totals size;
+};
+
+/// Verifies a backup file without contacting a cluster. Returns the errors of read_file().
+result<restore_report> verify_backup(const byte_source& file, const restore_options& options);
+
+/// Restores `file` into the cluster, all of whose nodes must be reachable. The text of an error
+/// says whether the cluster is unchanged.
+result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
+                                      const restore_options& options);
+
+}  // namespace understudy::backup

@@ -1,0 +1,179 @@
+#include "actors/backup/take_backup.hpp"
+
+#include "actors/backup/acknowledged_writes.hpp"
+#include "runtime/service/hidden_keys.hpp"
+#include "runtime/entity/stored_record.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+
+#include <algorithm>
+
+namespace understudy::backup {
+
+namespace {
+
+constexpr int cut_attempts_max = 3;
+
+/// Removes the hidden records that have a meaning only in this cluster, such as the backup's own
+/// pause. Returns malformed input unchanged.
+std::string without_transient_records(std::string_view encoded) {
+  using entities::section;
+  std::string kept;
+  const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
+    const auto hidden = entities::hidden_key::parse(key);
+    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier))
+      encode_record(key, value, kept);
+  });
+  return is_valid ? kept : std::string{encoded};
+}
+
+class backup_run {
+ public:
+  backup_run(const transport& nodes, const backup_options& options, byte_sink sink)
+      : options_(options), agents_(nodes, options.backup_id), file_(std::move(sink)) {}
+
+  result<backup_report> run() {
+    auto outcome = agents_.connect();
+    if (outcome) outcome = pin_snapshots();
+    if (outcome) outcome = file_.write_manifest(make_manifest());
+    if (outcome) outcome = copy_records();
+    if (outcome) outcome = file_.write_summary();
+    if (!outcome) return outcome.error();
+    return backup_report{make_manifest(), file_.written()};
+  }
+
+ private:
+  /// Pins all partitions once without a pause. That round finds the nodes that lag, so that
+  /// messages rarely wait for such a node.
+  status pin_snapshots() {
+    const auto all = agents_.partitions([](auto&, auto&) { return true; });
+    if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
+    if (auto selected = select_sources(all); !selected) return selected;
+    const auto with_entities =
+        agents_.partitions([](auto&, const service_layout& each) { return each.has_entities; });
+    if (with_entities.size() <= 1) return done{};  // One snapshot is consistent with itself.
+    status cut = done{};
+    for (int attempt = 0; attempt < cut_attempts_max; ++attempt)
+      if ((cut = pin_consistent_cut(with_entities))) return cut;
+    if (auto allowed =
+            tolerate("the messages between entities cannot be paused: " + cut.error().text);
+        !allowed)
+      return allowed;
+    return select_sources(with_entities);  // A failed attempt has released some snapshots.
+  }
+
+  /// Pins each partition at the first node whose replica has the acknowledged writes.
+  status select_sources(const partition_set& partitions) {
+    const auto writes = locate_acknowledged_writes(agents_, partitions);
+    if (!writes.gap.empty())
+      if (auto allowed = tolerate(writes.gap); !allowed) return allowed;
+    auto remaining = partitions;
+    const auto pinned = pin_at_any_node(remaining, writes.positions);
+    if (pinned) return pinned;
+    if (auto allowed = tolerate(pinned.error().text); !allowed) return allowed;
+    return pin_at_any_node(remaining, {});
+  }
+
+  /// Removes the pinned partitions from `remaining`.
+  status pin_at_any_node(partition_set& remaining, const position_map& positions) {
+    std::map<partition_name, failure> errors;
+    for (const auto& node : agents_.nodes()) {
+      const auto candidates = agents_.stored_on(node, remaining);
+      for (const auto& [partition, outcome] : agents_.run(node, step::PIN, candidates, positions)) {
+        if (!outcome) errors.insert_or_assign(partition, outcome.error());
+        if (outcome) source_of_[partition] = node;
+        if (outcome) remaining.erase(partition);
+      }
+    }
+    if (remaining.empty()) return done{};
+    if (const auto found = errors.find(*remaining.begin()); found != errors.end())
+      return found->second;
+    return failure{errc::unreachable,
+                   "no replica of " + remaining.begin()->text() + " is reachable"};
+  }
+
+  status pin_consistent_cut(const partition_set& partitions) {
+    auto outcome = first_error(agents_.run_anywhere(step::PAUSE, partitions));
+    // With several writers, any replica that has not seen the pause could still handle a message.
+    if (outcome) outcome = synchronize_replicas(agents_, partitions);
+    if (outcome) {
+      const auto writes = locate_acknowledged_writes(agents_, partitions);
+      auto remaining = partitions;
+      outcome = writes.gap.empty() ? pin_at_any_node(remaining, writes.positions)
+                                   : failure{errc::unreachable, writes.gap};
+    }
+    const auto resumed = first_error(agents_.run_anywhere(step::RESUME, partitions));
+    return outcome ? resumed : outcome;
+  }
+
+  /// Turns a reason why the backup may be incomplete into a warning or an error.
+  status tolerate(const std::string& problem) {
+    if (!options_.best_effort)
+      return failure{errc::unreachable,
+                     "cannot take a complete backup: " + problem +
+                         "; repair the cluster, or use --best-effort to save the available data"};
+    if (std::ranges::count(warnings_, problem) == 0) warnings_.push_back(problem);
+    return done{};
+  }
+
+  /// Reads from the nodes in turn, so that each node can hand over the old values that it saves.
+  status copy_records() {
+    std::set<std::string> sources;
+    for (const auto& [partition, node] : source_of_) sources.insert(node);
+    for (std::uint64_t round = 0; !sources.empty(); ++round)
+      for (const auto& node : std::set{sources}) {
+        const auto bytes =
+            agents_.call(node, step::READ, [round](auto request) { request.setOffset(round); });
+        if (!bytes) return bytes.error();
+        const entities::stored_record<message::BackupReply> reply{*bytes};
+        for (const auto records : reply->getRecords())
+          if (auto written = write_if_selected(node, records); !written) return written;
+        if (reply->getIsComplete()) sources.erase(node);
+        options_.on_progress(file_.written());
+        agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
+      }
+    for (const auto& [partition, node] : source_of_)
+      if (!copied_.contains(partition))
+        return failure{errc::unreachable,
+                       "node " + node + " has lost the snapshot of " + partition.text()};
+    return done{};
+  }
+
+  /// Skips the snapshots of earlier rounds that another node has replaced.
+  status write_if_selected(const std::string& node, message::BackupRecords::Reader records) {
+    const std::string service = records.getService();
+    const auto layout = agents_.services().find(service);
+    if (layout == agents_.services().end()) return done{};
+    const auto source =
+        source_of_.find({service, {records.getPartition(), layout->second.partitions}});
+    if (source == source_of_.end() || source->second != node) return done{};
+    copied_.insert(source->first);
+    const auto encoded = text_of(records.getEncoded());
+    if (layout->second.has_entities)
+      return file_.write_records(service, records.getPartition(),
+                                 without_transient_records(encoded));
+    return file_.write_records(service, records.getPartition(), encoded);
+  }
+
+  manifest make_manifest() const {
+    manifest content{options_.backup_id, options_.cluster, options_.now_ms, {}, warnings_};
+    for (const auto& [name, layout] : agents_.services())
+      content.partitions[name] = layout.partitions;
+    return content;
+  }
+
+  const backup_options& options_;
+  agent_client agents_;
+  file_writer file_;
+  std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
+  partition_set copied_;
+  std::vector<std::string> warnings_;
+};
+
+}  // namespace
+
+result<backup_report> take_backup(const transport& nodes, const backup_options& options,
+                                  byte_sink sink) {
+  return backup_run{nodes, options, std::move(sink)}.run();
+}
+
+}  // namespace understudy::backup

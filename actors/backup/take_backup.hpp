@@ -1,0 +1,42 @@
+#pragma once
+/// The protocol of the command `backup`, for every replication pattern:
+///
+///   1. pause   no partition with entities handles messages from now on
+///   2. locate  find the position of each partition's acknowledged writes
+///   3. pin     one replica of each partition reaches that position, and pins a snapshot
+///   4. resume  the partitions confirm that the pause has lasted until now
+///   5. read    stream the snapshots into the file, while writes and messages continue
+///
+/// The snapshots form a consistent cut (Chandy and Lamport, 1985). No receiver changes its inbox
+/// between the steps 1 and 4. A message that a snapshot shows as handled was therefore sent before
+/// step 2, and is in its sender's snapshot. A message that a snapshot shows as erased was handled
+/// before step 1, and so its effect is in the receiver's snapshot.
+///
+/// Clients, timers and effects never pause, because each of their steps changes one partition.
+
+#include "actors/backup/agent_client.hpp"
+#include "actors/backup/backup_file.hpp"
+
+namespace understudy::backup {
+
+struct backup_options {
+  std::uint64_t backup_id = 0;  ///< A random number.
+  std::string cluster = {};
+  std::int64_t now_ms = 0;  ///< Milliseconds since the Unix epoch.
+  /// If true, an unavailable partition causes a warning instead of an error, provided that any
+  /// replica of the partition is reachable.
+  bool best_effort = false;
+  std::function<void(const totals&)> on_progress = [](const totals&) {};
+};
+
+struct backup_report {
+  manifest content;
+  totals size;
+};
+
+/// Writes a backup of all replicated services to `sink`. After an error, the written bytes are not
+/// a valid backup.
+result<backup_report> take_backup(const transport& nodes, const backup_options& options,
+                                  byte_sink sink);
+
+}  // namespace understudy::backup

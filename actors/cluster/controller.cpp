@@ -1,0 +1,341 @@
+#include "actors/cluster/controller.hpp"
+
+#include <understudy/record.hpp>
+
+#include "actors/client/service_client.hpp"
+#include "actors/cluster/controller_rules.hpp"
+#include "runtime/cluster/node_status.hpp"
+#include "runtime/cluster/view_codec.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <deque>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// The interval between two steps while no command and no completed move calls for a step.
+constexpr duration idle_step_interval = std::chrono::milliseconds{500};
+/// The delay of a step that is called for. Reports that arrive meanwhile share one new view.
+constexpr duration step_delay = std::chrono::milliseconds{20};
+/// The maximum number of waiting commands, and of results that are kept for repeated commands.
+constexpr std::size_t controller_commands_max = 256;
+
+capnp::Data::Reader as_capnp_data(std::string_view bytes) {
+  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
+}
+
+class controller final : public node_actor {
+ public:
+  controller(caf::actor_config& config, node_ptr context, witness_names witnesses)
+      : node_actor(config, std::move(context)), witnesses_(std::move(witnesses)) {}
+
+  const char* name() const override { return "controller"; }
+
+  void on_exit() override {
+    client_.reset();
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    using from_type = const understudy::sender&;
+    // Each controller has a key of its own, so that it gets no replies of its predecessor.
+    register_as(actor_key_of("controller " + std::to_string(node().ports.random->next())));
+    post(node().registry->find(monitor_key()), watch_nodes{handle()});
+    client_ = service_client::make(shared_node(), handle(), key(),
+                                   {.service = std::string{metadata_group_name}},
+                                   [this](request_sequence, const outcome& result) {
+                                     std::exchange(on_outcome_, nullptr)(result);
+                                   });
+    dispatch_table table{client_->handlers()};
+    table.add(on_frame<message::ControllerRequest>(std::bind_front(&controller::enqueue, this)));
+    table.add(on<message::MoveReports>(
+        [this](auto batch, from_type from) { record_reports(batch, from.node); }));
+    tick();
+    return serve(std::move(table), {[this](const node_status_changed& change) {
+                   if (change.state != node_state::alive) return (void)alive_.erase(change.node);
+                   alive_.insert(change.node);
+                   absent_since_.erase(change.node);
+                 }});
+  }
+
+ private:
+  struct command {
+    understudy::address from;
+    std::uint64_t nonce = 0;
+    frame request = {};
+    result<std::string> outcome = std::string{};
+  };
+
+  void tick() {
+    step();
+    after(idle_step_interval, [this] { tick(); });
+  }
+
+  void schedule_step() {
+    if (std::exchange(step_scheduled_, true)) return;
+    after(step_delay, [this] {
+      step_scheduled_ = false;
+      step();
+    });
+  }
+
+  // -- Input
+
+  void enqueue(const frame& request, const understudy::sender& from) {
+    opened_frame opened{request};
+    const auto nonce = opened.body<message::ControllerRequest>().getCommand().getNonce();
+    const auto is_same = [&](const command& each) {
+      return each.nonce == nonce && each.from.node == from.node;
+    };
+    if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
+      return reply(*known);
+    if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
+    if (waiting_.size() >= controller_commands_max) return;
+    auto& added = waiting_.emplace_back();
+    added.from = from.reply_address();
+    added.nonce = nonce;
+    added.request = request;
+    schedule_step();
+  }
+
+  void record_reports(message::MoveReports::Reader batch, node_id from) {
+    for (const auto each : batch.getReports()) {
+      auto report = read_report(each);
+      report.node = from;
+      if (!state_ || state_->view.find(from) == nullptr) return;
+      if (state_->view.find_assignment(report.group, report.partition) == nullptr) continue;
+      auto& known = reports_[{report.group, report.partition, from}];
+      if (report.assignment_version < known.assignment_version) continue;
+      if (report.is_done && !known.is_done) schedule_step();
+      known = std::move(report);
+    }
+  }
+
+  /// Returns the nodes of `view` that the failure detector does not consider alive.
+  absences absent_nodes(const cluster_view& view) {
+    std::erase_if(absent_since_, [&](const auto& each) { return !view.find(each.first); });
+    absences absent;
+    for (const auto& each : view.nodes) {
+      if (each.id == node().id || alive_.contains(each.id)) continue;
+      const auto length = now() - absent_since_.try_emplace(each.id, now()).first->second;
+      absent[each.id] = static_cast<std::uint64_t>(length / std::chrono::milliseconds{1});
+    }
+    return absent;
+  }
+
+  // -- One step
+
+  void step() {
+    if (on_outcome_) return;  // The outcome of the pending request starts the next step.
+    if (!state_) return load();
+    if (const auto local = node().view(); local->version > state_->view.version)
+      return commit({as_committed(*local), state_->authority, state_->join_attempts});
+    auto next = *state_;
+    ++next.view.version;
+    applied_ = std::exchange(waiting_, {});
+    for (auto& each : applied_) apply(each, next);
+    std::vector<move_report> reports;
+    for (const auto& each : reports_) reports.push_back(each.second);
+    pause_reason_ = reconcile(next.view, reports, absent_nodes(next.view));
+    --next.view.version;
+    if (next == *state_) return finish_step();
+    ++next.view.version;
+    commit(std::move(next));
+  }
+
+  static cluster_view as_committed(cluster_view view) {
+    if (std::exchange(view.is_provisional, false)) view.version = first_view_version(1);
+    return view;
+  }
+
+  void apply(command& pending, cluster_metadata& state) {
+    auto changed = state;
+    try {
+      opened_frame opened{pending.request};
+      pending.outcome =
+          apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
+                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
+                         pending.from.node, witnesses_});
+    } catch (const kj::Exception&) {
+      pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
+    }
+    pending.request = {};
+    if (pending.outcome) state = std::move(changed);
+  }
+
+  void finish_step() {
+    std::erase_if(reports_, [this](const auto& each) {
+      const auto& report = each.second;
+      const auto* row = state_->view.find_assignment(report.group, report.partition);
+      return row == nullptr || row->version != report.assignment_version;
+    });
+    for (auto& each : std::exchange(applied_, {})) {
+      reply(each);
+      finished_.push_back(std::move(each));
+      if (finished_.size() > controller_commands_max) finished_.pop_front();
+    }
+  }
+
+  // -- The metadata group
+
+  template <class Request, class Fill>
+  void submit(Fill fill, std::function<void(const outcome&)> on_outcome) {
+    on_outcome_ = std::move(on_outcome);
+    client_->submit(1, [&](std::size_t, message::Request::Builder request) {
+      request.setType(capnp::typeId<Request>());
+      fill(request.getBody().initAs<Request>());
+    });
+  }
+
+  void load() {
+    submit<message::ReadMetadata>([](auto) {}, std::bind_front(&controller::on_loaded, this));
+  }
+
+  void on_loaded(const outcome& read) {
+    if (read.kind != outcome_kind::done) return;
+    capnp::FlatArrayMessageReader reader{as_words(read.reply)};
+    const auto stored = reader.getRoot<message::ClusterMetadata>();
+    const auto bytes = stored.getView().asChars();
+    auto view = stored.getViewVersion() == 0 ? cluster_view{.version = 0}
+                                             : decode_view({bytes.begin(), bytes.size()});
+    if (!view)
+      return node().ports.log->write(severity::error, "view_rejected",
+                                     {{"reason", view.error().text}});
+    state_ = {std::move(*view), stored.getAuthority()};
+    const auto attempts = stored.getJoinAttempts();
+    for (unsigned i = 0; i + 1 < attempts.size(); i += 2)
+      state_->join_attempts[{attempts[i]}] = attempts[i + 1];
+    node().ports.log->write(severity::info, "controller_started",
+                            {{"view_version", state_->view.version}});
+    // The previous controller may have failed between its commit and its broadcast.
+    if (state_->view.version > node().view()->version) broadcast({});
+    schedule_step();
+  }
+
+  void commit(cluster_metadata next) {
+    const auto fill = [&](message::WriteMetadata::Builder request) {
+      request.setExpectedVersion(state_->view.version);
+      auto metadata = request.initMetadata();
+      metadata.setViewVersion(next.view.version);
+      metadata.setView(as_capnp_data(encode_view(next.view)));
+      metadata.setAuthority(next.authority);
+      auto attempts =
+          metadata.initJoinAttempts(2 * static_cast<unsigned>(next.join_attempts.size()));
+      for (unsigned i = 0; const auto& [joined, attempt] : next.join_attempts) {
+        attempts.set(i++, joined.value);
+        attempts.set(i++, attempt);
+      }
+    };
+    submit<message::WriteMetadata>(fill, [this, next](const outcome& written) {
+      if (written.kind == outcome_kind::done) return on_committed(next);
+      // The write may or may not have happened. The senders repeat their commands.
+      state_.reset();
+      applied_.clear();
+    });
+  }
+
+  void on_committed(const cluster_metadata& next) {
+    const auto previous = std::exchange(*state_, next);
+    broadcast(previous.view);
+    finish_step();
+    schedule_step();
+  }
+
+  // -- Output
+
+  /// Sends the view to its nodes, and to the nodes that it has removed from `previous`.
+  void broadcast(const cluster_view& previous) const {
+    const auto update = make_view_update(node().id, encode_view(state_->view));
+    for (const auto& each : previous.nodes)
+      if (state_->view.find(each.id) == nullptr) (void)node().send(each.id, update);
+    for (const auto& each : state_->view.nodes) (void)node().send(each.id, update);
+  }
+
+  void reply(const command& finished) {
+    if (!state_) return;
+    (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
+      out.setNonce(finished.nonce);
+      if (!finished.outcome) return out.setRejection(finished.outcome.error().text);
+      out.setText(*finished.outcome);
+      describe(out);
+    });
+  }
+
+  void describe(message::ClusterCommandReply::Builder out) {
+    out.setView(as_capnp_data(encode_view(state_->view)));
+    out.setPauseReason(pause_reason_);
+    auto reports = out.initReports(static_cast<unsigned>(reports_.size()));
+    for (unsigned i = 0; const auto& each : reports_) write_report(each.second, reports[i++]);
+    const auto absent = absent_nodes(state_->view);
+    auto unreachable = out.initUnreachable(static_cast<unsigned>(absent.size()));
+    for (unsigned i = 0; const auto& [absent_node, length_ms] : absent) {
+      unreachable[i].setNode(absent_node.value);
+      unreachable[i++].setMillis(length_ms);
+    }
+  }
+
+  witness_names witnesses_;
+  std::shared_ptr<service_client> client_;
+  /// Receives the outcome of the request to the metadata group. Null if no request is pending.
+  std::function<void(const outcome&)> on_outcome_;
+  std::optional<cluster_metadata> state_;  ///< The committed state, or nullopt if it is unknown.
+  bool step_scheduled_ = false;
+  std::string pause_reason_;
+
+  std::vector<command> waiting_;
+  std::vector<command> applied_;  ///< The commands whose changes are being committed.
+  std::deque<command> finished_;
+  /// The newest report by group, partition and node.
+  std::map<std::tuple<std::string, std::uint32_t, node_id>, move_report> reports_;
+  std::set<node_id> alive_;
+  std::map<node_id, time_point> absent_since_;
+};
+
+}  // namespace
+
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
+                            const cluster_config& cluster) {
+  witness_names witnesses;
+  for (const auto& each : cluster.services) witnesses[each.name] = each.witnesses;
+  return system.spawn<controller>(node, std::move(witnesses));
+}
+
+frame make_view_update(node_id from, std::string_view view) {
+  return make_frame<message::ViewUpdate>(
+      {0, {from, view_agent_key()}, view_agent_key(), {}},
+      [view](message::ViewUpdate::Builder update) { update.setView(as_capnp_data(view)); },
+      view.size() / 8 + 16);
+}
+
+void write_report(const move_report& report, message::MoveReport::Builder to) {
+  to.setGroup(report.group);
+  to.setPartition(report.partition);
+  to.setAssignmentVersion(report.assignment_version);
+  to.setNode(report.node.value);
+  to.setIsDone(report.is_done);
+  to.setDiskId(report.disk_id);
+  to.setPercent(report.percent);
+  to.setDetail(report.detail);
+}
+
+move_report read_report(message::MoveReport::Reader from) {
+  constexpr std::size_t detail_bytes_max = 256;
+  return {.group = from.getGroup(),
+          .partition = from.getPartition(),
+          .assignment_version = from.getAssignmentVersion(),
+          .node = {from.getNode()},
+          .is_done = from.getIsDone(),
+          .disk_id = from.getDiskId(),
+          .percent = from.getPercent(),
+          .detail = std::string{from.getDetail()}.substr(0, detail_bytes_max)};
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,35 @@
+#pragma once
+/// The controller: the only actor that edits the cluster view. The view agent runs a controller on
+/// the node that leads the metadata group, and replaces the controller when the leadership changes.
+///
+/// The controller repeats one step: apply the waiting commands, reconcile the view with the move
+/// reports and the failure detector (controller_rules.hpp), commit the result by compare-and-set,
+/// and send the new view to all nodes. All state of a move is in the view, so the next controller
+/// simply continues. A deposed controller cannot overwrite the view of its successor.
+///
+/// If the metadata group has no view, or an older view than the local node, the controller commits
+/// the local view. That happens at the first start of a cluster and after a forced recovery.
+///
+/// Receives MoveReports and ControllerRequest through the view agent. Sends ClusterCommandReply and
+/// ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of Redpanda.
+
+#include <understudy/actor.hpp>
+#include <understudy/config.hpp>
+
+#include "runtime/node/controller_client.hpp"
+
+#include <string_view>
+
+namespace understudy::metadata {
+
+/// `cluster` is the node's configuration, from which the controller takes the services' witnesses.
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
+                            const cluster_config& cluster);
+
+/// Returns a ViewUpdate frame from the node `from` for a view agent. `view` is an encoded view.
+frame make_view_update(node_id from, std::string_view view);
+
+void write_report(const move_report& report, message::MoveReport::Builder to);
+move_report read_report(message::MoveReport::Reader from);
+
+}  // namespace understudy::metadata

@@ -1,0 +1,89 @@
+#include "actors/cluster/controller_rules.hpp"
+
+#include "actors/cluster/join_rules.hpp"
+#include "actors/cluster/move_steps.hpp"
+#include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/users_rules.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy::metadata {
+
+namespace {
+
+void advance_moves(cluster_view& view, const std::vector<move_report>& reports) {
+  std::map<std::pair<std::string, std::uint32_t>, std::vector<move_report>> current_reports;
+  for (const auto& each : reports) {
+    const auto* row = view.find_assignment(each.group, each.partition);
+    if (row && (row->version == each.assignment_version || mutant(bug::stale_move_report_counted)))
+      current_reports[{each.group, each.partition}].push_back(each);
+  }
+  for (const auto& [key, found] : current_reports) {
+    auto& group = view.placements.at(key.first);
+    auto& row = group.partitions[key.second];
+    row = advance_move(group.kind, row, found, view.version).value_or(row);
+  }
+}
+
+/// Returns `row` with the replica `first` at the front of the order of preference.
+std::optional<assignment> with_preferred(assignment row, node_id first, std::uint64_t version) {
+  const auto found = std::ranges::find(row.replicas, first);
+  if (row.is_moving() || found == row.replicas.end()) return std::nullopt;
+  std::rotate(row.replicas.begin(), found, found + 1);
+  row.version = version;
+  return row;
+}
+
+void start_move(cluster_view& view, const planned_move& move) {
+  auto& group = view.placements.at(move.group);
+  auto& row = group.partitions.at(move.partition);
+  using action = planned_move::action;
+  const auto next = move.what == action::move
+                        ? begin_move(group.kind, row, move.add, move.remove, view.version)
+                    : move.what == action::cancel ? cancel_move(group.kind, row, view.version)
+                                                  : with_preferred(row, move.add, view.version);
+  if (next) row = *next;
+}
+
+}  // namespace
+
+result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
+                                  const command_context& context) {
+  using kind = message::ClusterCommand;
+  const auto change_membership = [&](const std::string& name, node_membership next) {
+    return set_membership(state.view, name, next, context);
+  };
+  switch (command.which()) {
+    case kind::DESCRIBE: return std::string{};
+    case kind::JOIN: return join_node(state, command.getJoin(), context);
+    case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
+    case kind::UPDATE_SETTINGS: return update_settings(state.view, command.getUpdateSettings());
+    case kind::UPDATE_MISSING_GROUPS:
+      return update_missing_groups(state.view, context.sender,
+                                   read_names(command.getUpdateMissingGroups()));
+    case kind::UPDATE_USERS:
+      return update_users(state.view, read_users(command.getUpdateUsers()), context.time_ms);
+    case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
+    case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
+    case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);
+    case kind::ADD_TOKEN: return add_token(state, command.getAddToken(), context);
+    case kind::RENEW_CERTIFICATE:
+      return renew_certificate(state, command.getRenewCertificate(), context);
+  }
+  return failure{errc::invalid_config,
+                 "the controller runs an older version that does not support this command; "
+                 "upgrade all nodes first"};
+}
+
+std::string reconcile(cluster_view& view, const std::vector<move_report>& reports,
+                      const absences& absent) {
+  advance_moves(view, reports);
+  const auto planned = plan_moves(view, absent);
+  for (const auto& each : planned.moves) start_move(view, each);
+  remove_departed_nodes(view, absent);
+  return planned.pause_reason;
+}
+
+}  // namespace understudy::metadata

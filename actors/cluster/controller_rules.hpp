@@ -1,0 +1,48 @@
+#pragma once
+/// The decisions of the controller, as pure functions from one version of the cluster's metadata to
+/// the next. The controller (controller.hpp) commits the results.
+
+#include <understudy/error.hpp>
+
+#include "actors/cluster/planner.hpp"
+#include "runtime/node/controller_client.hpp"
+
+#include <string>
+#include <vector>
+
+namespace understudy::metadata {
+
+/// The state that the metadata group stores.
+struct cluster_metadata {
+  cluster_view view;
+  /// The key and certificate of the cluster's certificate authority as PEM text, or empty. Unlike
+  /// the view, the authority is not sent to nodes outside the metadata group.
+  std::string authority = {};
+  /// The id of the attempt by which each node has joined, which identifies a repeated join.
+  std::map<node_id, std::uint64_t> join_attempts = {};
+
+  friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
+};
+
+/// The controller's knowledge besides the metadata.
+struct command_context {
+  std::string cluster;       ///< The name of the cluster.
+  absences absent;           ///< The nodes that the controller does not hear.
+  std::int64_t time_ms = 0;  ///< The cluster's wall-clock time.
+  node_id sender;            ///< The node that has sent the command.
+  witness_names witnesses = {};
+};
+
+/// Applies `command` to `state`, whose view already has the version that a change will get.
+/// @returns the text for the reply, or the reason for a rejection. The caller discards `state`
+///   after a rejection.
+result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
+                                  const command_context& context);
+
+/// Advances the moves in progress by `reports`, starts the moves that the planner proposes, and
+/// removes the nodes that have left. `view` already has the version that a change will get.
+/// @returns the planner's reason for not starting necessary moves, or an empty string.
+std::string reconcile(cluster_view& view, const std::vector<move_report>& reports,
+                      const absences& absent);
+
+}  // namespace understudy::metadata

@@ -1,0 +1,85 @@
+#include "actors/cluster/metadata_group.hpp"
+
+#include "actors/cluster/configured_view.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/mutants.hpp"
+
+namespace understudy::metadata {
+
+namespace {
+
+/// Lowers the severity of events to `debug`, and passes all records to another sink.
+class quiet_sink final : public log_sink {
+ public:
+  explicit quiet_sink(std::shared_ptr<log_sink> next) : next_(std::move(next)) {}
+
+  void write(severity level, std::string_view text,
+             std::initializer_list<log_field> fields) override {
+    if (level == severity::event)
+      next_->write(severity::debug, "metadata_group", {{"event", std::string{text}}});
+    else
+      next_->write(level, text, fields);
+  }
+
+ private:
+  std::shared_ptr<log_sink> next_;
+};
+
+using metadata_record = record<message::ClusterMetadata>;
+
+void read_metadata(metadata_record& stored, message::ReadMetadata::Reader,
+                   message::ClusterMetadata::Builder reply) {
+  stored.read_only();
+  reply.setViewVersion(stored.read().getViewVersion());
+  reply.setView(stored.read().getView());
+  reply.setAuthority(stored.read().getAuthority());
+  reply.setJoinAttempts(stored.read().getJoinAttempts());
+}
+
+void write_metadata(metadata_record& stored, message::WriteMetadata::Reader request,
+                    message::ClusterMetadata::Builder reply) {
+  if (stored.read().getViewVersion() != request.getExpectedVersion() &&
+      !mutant(bug::view_written_without_compare))
+    throw rejected{"another controller has changed the cluster view"};
+  const auto from = request.getMetadata();
+  auto to = stored.reset();
+  to.setViewVersion(from.getViewVersion());
+  to.setView(from.getView());
+  to.setAuthority(from.getAuthority());
+  to.setJoinAttempts(from.getJoinAttempts());
+  reply.setViewVersion(from.getViewVersion());
+}
+
+}  // namespace
+
+service make_service() {
+  const auto only_key = [](auto) { return std::string{"cluster"}; };
+  service made{std::string{metadata_group_name}};
+  made.on<message::ReadMetadata, message::ClusterMetadata>(only_key, &read_metadata);
+  made.on<message::WriteMetadata, message::ClusterMetadata>(only_key, &write_metadata);
+  return made;
+}
+
+node_ptr replica_context(const node_context& node) {
+  auto context = std::make_shared<node_context>(node);
+  context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
+  context->metrics = std::make_shared<metrics>();
+  context->memory = nullptr;
+  context->telemetry = nullptr;
+  return context;
+}
+
+status publish_first_view(const node_context& node, const cluster_config& config) {
+  if (config.has_metadata_group) {
+    auto stored = load_view(*node.ports.disk);
+    if (stored) node.views->publish(std::move(*stored));
+    if (!stored && stored.error().code == errc::corrupted)
+      return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +
+                                          "; copy this file from another node"};
+    if (!stored && stored.error().code != errc::not_found) return stored.error();
+  }
+  if (node.view()->generation() == 0) node.views->publish(configured_view(*node.view(), config));
+  return done{};
+}
+
+}  // namespace understudy::metadata

@@ -1,0 +1,164 @@
+#include "actors/cluster/move_steps.hpp"
+
+#include <algorithm>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// Returns `row` with the version `version`, and without the data of nodes that it no longer lists.
+assignment with_version(assignment row, std::uint64_t version) {
+  row.version = version;
+  std::erase_if(row.added_at, [&](const auto& each) { return !row.involves(each.first); });
+  return row;
+}
+
+/// Replaces the leaving replica by the joining node, at the same rank.
+assignment switched(assignment row) {
+  row.step = move_step::switching;
+  row.previous = row.replicas;
+  row.replicas.insert(std::ranges::find(row.replicas, row.leaving), row.joining.begin(),
+                      row.joining.end());
+  if (std::erase(row.replicas, row.leaving) > 0) row.retiring.push_back(row.leaving);
+  return row;
+}
+
+assignment without_move(assignment row) {
+  row.step = move_step::none;
+  row.joining.clear();
+  row.leaving = {};
+  row.previous.clear();
+  row.joining_disk = 0;
+  return row;
+}
+
+/// Returns the report in which `node` has completed its part, or null. None matches any node.
+const move_report* completion_by(std::span<const move_report> reports, node_id node) {
+  const auto found = std::ranges::find_if(reports, [node](const move_report& each) {
+    return each.is_done && (node.is_none() || each.node == node);
+  });
+  return found == reports.end() ? nullptr : &*found;
+}
+
+// -- Raft
+
+std::optional<assignment> advance_raft(assignment row, std::span<const move_report> reports) {
+  if (!row.is_moving() || completion_by(reports, {}) == nullptr) return std::nullopt;
+  row.retiring.clear();
+  row.is_bootstrapped = true;
+  return without_move(std::move(row));
+}
+
+/// The leader may have finished the move already, so the cancellation is a move back.
+assignment cancel_raft(assignment row) {
+  std::swap(row.replicas, row.previous);
+  std::swap(row.joining, row.retiring);
+  row.leaving = row.retiring.empty() ? node_id{} : row.retiring.front();
+  return row;
+}
+
+// -- Multi-writer
+
+std::optional<assignment> advance_multi_writer(assignment row,
+                                               std::span<const move_report> reports) {
+  if (!row.is_moving()) {
+    const auto has_handed_over = [&](node_id node) { return completion_by(reports, node); };
+    if (std::erase_if(row.retiring, has_handed_over) == 0) return std::nullopt;
+    return row;
+  }
+  // The joining node ends a step. Any remaining replica ends the switch of a removal.
+  const auto report = std::ranges::find_if(reports, [&](const move_report& each) {
+    return each.is_done &&
+           (row.joining.empty() ? row.has_replica(each.node) : each.node == row.joining.front());
+  });
+  if (report == reports.end()) return std::nullopt;
+  row.is_bootstrapped = true;
+  if (row.step == move_step::switching) return without_move(std::move(row));
+  row.joining_disk = report->disk_id;
+  return switched(std::move(row));
+}
+
+/// A switch cannot be undone, because the joining node may have acknowledged writes. The joining
+/// node instead stays a replica that has lost its disk, and a further move can replace the node.
+/// The other replicas have all earlier writes, unless the only replica was replaced.
+std::optional<assignment> cancel_multi_writer(assignment row) {
+  const bool is_removal = row.joining.empty();
+  if (row.step == move_step::switching && (is_removal || row.replicas.size() == 1))
+    return std::nullopt;
+  return without_move(std::move(row));
+}
+
+// -- Leases
+
+/// Returns true if a majority of the replicas has completed its part.
+bool is_completed_by_majority(const assignment& row, std::span<const move_report> reports) {
+  const auto has_completed = [&](node_id node) { return completion_by(reports, node) != nullptr; };
+  return 2 * std::ranges::count_if(row.replicas, has_completed) > std::ssize(row.replicas);
+}
+
+std::optional<assignment> advance_lease(assignment row, std::span<const move_report> reports) {
+  if (!row.is_moving()) return std::nullopt;
+  const auto* joined = row.joining.empty() ? nullptr : completion_by(reports, row.joining[0]);
+  if (row.joining.empty() ? !is_completed_by_majority(row, reports) : joined == nullptr)
+    return std::nullopt;
+  if (row.step == move_step::copying) {
+    row.joining_disk = joined->disk_id;
+    return switched(std::move(row));
+  }
+  row.retiring.clear();
+  return without_move(std::move(row));
+}
+
+/// The joining node may have granted leases after the switch, so the cancellation is then a move
+/// back, in which the former granter merges again. A removal cannot be reversed in this way,
+/// because the remaining granters alone may not know the highest promise yet.
+std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
+  if (row.step == move_step::copying) return without_move(std::move(row));
+  if (row.joining.empty()) return std::nullopt;
+  std::swap(row.replicas, row.previous);
+  std::swap(row.joining, row.retiring);
+  row.leaving = row.retiring.front();
+  row.joining_disk = 0;
+  for (const auto each : row.joining) row.added_at[each] = version;
+  return row;
+}
+
+}  // namespace
+
+std::optional<assignment> begin_move(group_kind kind, const assignment& current, node_id add,
+                                     node_id remove, std::uint64_t version) {
+  if (current.is_moving() || current.involves(add)) return std::nullopt;
+  if (!remove.is_none() && !current.has_replica(remove)) return std::nullopt;
+  if (add.is_none() && (remove.is_none() || current.replicas.size() == 1)) return std::nullopt;
+  auto next = current;
+  next.leaving = remove;
+  if (!add.is_none()) {
+    next.joining = {add};
+    next.added_at[add] = version;
+  }
+  next.step = move_step::copying;
+  if (kind == group_kind::raft || add.is_none()) next = switched(std::move(next));
+  return with_version(std::move(next), version);
+}
+
+std::optional<assignment> advance_move(group_kind kind, const assignment& current,
+                                       std::span<const move_report> reports,
+                                       std::uint64_t version) {
+  auto next = kind == group_kind::raft           ? advance_raft(current, reports)
+              : kind == group_kind::multi_writer ? advance_multi_writer(current, reports)
+                                                 : advance_lease(current, reports);
+  if (!next) return std::nullopt;
+  return with_version(std::move(*next), version);
+}
+
+std::optional<assignment> cancel_move(group_kind kind, const assignment& current,
+                                      std::uint64_t version) {
+  if (!current.is_moving()) return std::nullopt;
+  auto next = kind == group_kind::raft           ? cancel_raft(current)
+              : kind == group_kind::multi_writer ? cancel_multi_writer(current)
+                                                 : cancel_lease(current, version);
+  if (!next) return std::nullopt;
+  return with_version(std::move(*next), version);
+}
+
+}  // namespace understudy::metadata

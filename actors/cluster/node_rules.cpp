@@ -1,0 +1,218 @@
+#include "actors/cluster/node_rules.hpp"
+
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "runtime/config/failure_domains.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/cluster/received_config.hpp"
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+#include <functional>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// How long a leaving node must be unreachable before the cluster stops waiting for its entries.
+constexpr std::uint64_t hand_over_absence_ms_max = 5'000;
+
+std::vector<peer> active_nodes_without(const cluster_view& view, node_id excluded) {
+  auto nodes = view.nodes;
+  std::erase_if(nodes, [excluded](const peer& each) {
+    return each.membership != node_membership::active || each.id == excluded;
+  });
+  return nodes;
+}
+
+std::string describe_factor(const std::string& name, std::uint32_t replicas) {
+  return "\"" + name + "\" has replicas = " + std::to_string(replicas);
+}
+
+std::string describe_hosts(const failure_domains& count) {
+  return std::to_string(count.hosts) + (count.hosts == count.nodes ? " node" : " host") +
+         (count.hosts == 1 ? "" : "s");
+}
+
+/// Returns why `remaining` could not lead the Raft group `name`, or an empty string.
+std::string leadership_problem(const cluster_view& view, const std::string& name,
+                               const std::vector<peer>& remaining, const command_context& context) {
+  const auto found = context.witnesses.find(name);
+  const auto is_witness = [&](const peer& node) {
+    return found != context.witnesses.end() && std::ranges::count(found->second, node.name) > 0;
+  };
+  if (std::ranges::all_of(remaining, [&](const peer& node) {
+        return is_witness(node) || rules::priority_of(node.id, view.priorities) == 0;
+      }))
+    return "every other node has priority = 0 or is a witness, so \"" + name +
+           "\" would have no leader; join a node that may lead first";
+  if (2 * std::ranges::count_if(remaining, is_witness) >= std::ssize(remaining))
+    return "half of the remaining replicas of \"" + name +
+           "\" would be witnesses; join another node or remove a witness first";
+  return {};
+}
+
+/// Returns why the cluster cannot do without the active node `node`, or an empty string.
+std::string departure_problem(const cluster_view& view, const peer& node,
+                              const command_context& context) {
+  const auto remaining = active_nodes_without(view, node.id);
+  if (remaining.empty()) return "it is the last active node; join another node first";
+  const auto before = count_failure_domains(active_nodes_without(view, {}));
+  const auto after = count_failure_domains(remaining);
+  for (const auto& [name, group] : view.placements) {
+    if (view.is_dropped(name)) continue;
+    const auto replicas = group.replication_factor;
+    if (after.hosts < replicas)
+      return describe_factor(name, replicas) + ", but only " + describe_hosts(after) +
+             " would remain; join another node first";
+    // The zone of an unreachable node is lost already, and the operator must be able to go on.
+    if (after.zones < before.zones && after.zones < zones_required(replicas) &&
+        before.zones >= zones_required(replicas) && !context.absent.contains(node.id))
+      return describe_factor(name, replicas) + ", which requires " +
+             std::to_string(zones_required(replicas)) +
+             " zones, and the node is the last one of its zone; join another node in zone \"" +
+             node.zone + "\" first";
+    if (!group.follows.empty() && std::ranges::none_of(remaining, &peer::can_hold_addresses))
+      return "no other node can hold the virtual addresses of \"" + group.follows +
+             "\"; join a node with an `interface` first";
+    if (group.kind != group_kind::raft || name == metadata_group_name) continue;
+    if (auto problem = leadership_problem(view, name, remaining, context); !problem.empty())
+      return problem;
+  }
+  return {};
+}
+
+/// Returns why the existing group `current` cannot get the settings of `next`, or an empty string.
+std::string settings_problem(const std::string& name, const cluster_view::placement& current,
+                             const cluster_view::placement& next) {
+  if (next.kind != current.kind)
+    return "the replication pattern of \"" + name +
+           "\" cannot change; keep the pattern, or restore a backup into a new cluster";
+  if (next.partitions.size() != current.partitions.size())
+    return "\"" + name + "\" has " + std::to_string(current.partitions.size()) +
+           " partitions, and the number cannot change; keep the number, or restore a backup into a "
+           "new cluster";
+  std::size_t replicas = current.replication_factor;
+  if (replicas == 0)
+    for (const auto& each : current.partitions) replicas = std::max(replicas, each.replicas.size());
+  if (next.kind == group_kind::multi_writer && next.replication_factor != 0 &&
+      next.replication_factor < replicas)
+    return "\"" + name + "\" has " + std::to_string(replicas) +
+           " replicas, and fewer replicas could lose acknowledged writes; keep `replicas`, or "
+           "restore a backup into a new cluster";
+  return {};
+}
+
+bool depends_on(const assignment& current, node_id node) {
+  return current.involves(node) || std::ranges::count(current.previous, node) > 0;
+}
+
+/// Stops waiting for the multi-writer entries of the retiring nodes that `is_gone` selects.
+void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& is_gone) {
+  for (auto& [name, group] : view.placements) {
+    if (group.kind != group_kind::multi_writer) continue;
+    for (auto& each : group.partitions) {
+      if (each.is_moving() || std::erase_if(each.retiring, is_gone) == 0) continue;
+      std::erase_if(each.added_at, [&](const auto& added) { return !each.involves(added.first); });
+      each.version = view.version;
+    }
+  }
+}
+
+}  // namespace
+
+result<std::string> set_membership(cluster_view& view, const std::string& name,
+                                   node_membership next, const command_context& context) {
+  const auto node = std::ranges::find(view.nodes, name, &peer::name);
+  if (node == view.nodes.end()) {
+    if (next == node_membership::leaving && std::ranges::count(view.removed_nodes, name) > 0)
+      return std::string{};
+    return failure{errc::invalid_config,
+                   "the cluster has no node \"" + name + "\"; `nodes list` shows the names"};
+  }
+  if (next != node_membership::active && node->membership == node_membership::active)
+    if (const auto problem = departure_problem(view, *node, context); !problem.empty())
+      return failure{
+          errc::invalid_config,
+          (next == node_membership::leaving ? "cannot remove node " : "cannot drain node ") + name +
+              ": " + problem};
+  // A removal includes the drain, so a late drain must not undo the removal.
+  if (next != node_membership::draining || node->membership != node_membership::leaving)
+    node->membership = next;
+  return std::string{};
+}
+
+result<std::string> update_settings(cluster_view& view,
+                                    message::ClusterCommand::Settings::Reader settings) {
+  std::vector<std::pair<std::string, cluster_view::placement>> groups;
+  for (const auto each : settings.getPlacements())
+    groups.emplace_back(each.getGroup(), read_placement(each));
+  // A group of virtual addresses takes its nodes from its service, which must be placed first.
+  std::ranges::stable_sort(groups, {},
+                           [](const auto& each) { return !each.second.follows.empty(); });
+  const auto count = count_failure_domains(active_nodes_without(view, {}));
+  for (auto& [name, next] : groups) {
+    if (name == metadata_group_name) continue;
+    const auto found = view.placements.find(name);
+    const bool is_new = found == view.placements.end();
+    const auto replicas = next.replication_factor;
+    if (replicas > count.hosts && (is_new || replicas != found->second.replication_factor))
+      return failure{errc::invalid_config,
+                     describe_factor(name, replicas) + ", but the cluster has only " +
+                         describe_hosts(count) + "; join more nodes first, or lower `replicas`"};
+    if (is_new) {
+      next.partitions =
+          initial_assignments(view, name, next, static_cast<std::uint32_t>(next.partitions.size()));
+      view.placements[name] = std::move(next);
+    } else if (auto problem = settings_problem(name, found->second, next); !problem.empty()) {
+      return failure{errc::invalid_config, std::move(problem)};
+    } else {
+      found->second.replication_factor = replicas;
+    }
+  }
+  view.settings = with_removed_services(settings.getText(), view.settings);
+  view.rebuild_after_ms = settings.getRebuildAfterMillis();
+  return std::string{};
+}
+
+result<std::string> update_missing_groups(cluster_view& view, node_id node,
+                                          const std::vector<std::string>& names) {
+  const auto entry = std::ranges::find(view.nodes, node, &peer::id);
+  if (entry == view.nodes.end())
+    return failure{errc::invalid_config, "the sender is not a node of the cluster"};
+  entry->missing_groups.clear();
+  for (const auto& [name, group] : view.placements)
+    if (name != metadata_group_name && std::ranges::count(names, name) > 0)
+      entry->missing_groups.push_back(name);
+  return std::string{};
+}
+
+void remove_departed_nodes(cluster_view& view, const absences& absent) {
+  const auto absence_ms_max =
+      std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
+  abandon_hand_overs(view, [&](node_id id) {
+    const auto* node = view.find(id);
+    return node == nullptr || (node->membership == node_membership::leaving &&
+                               absent.contains(id) && absent.at(id) >= absence_ms_max);
+  });
+  for (auto node = view.nodes.begin(); node != view.nodes.end();) {
+    const auto id = node->id;
+    const bool is_leaving = node->membership == node_membership::leaving;
+    const auto needs_node = [&view, id](const auto& group) {
+      return (!view.is_dropped(group.first) || mutant(bug::dropped_group_delays_removal)) &&
+             std::ranges::any_of(group.second.partitions,
+                                 [id](const assignment& each) { return depends_on(each, id); });
+    };
+    if (!is_leaving || std::ranges::any_of(view.placements, needs_node)) {
+      ++node;
+      continue;
+    }
+    std::erase(view.removed_nodes, node->name);
+    view.removed_nodes.push_back(node->name);
+    if (view.removed_nodes.size() > cluster_nodes_max)
+      view.removed_nodes.erase(view.removed_nodes.begin());
+    view.priorities.erase(id);
+    node = view.nodes.erase(node);
+  }
+}
+
+}  // namespace understudy::metadata

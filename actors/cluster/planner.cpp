@@ -1,0 +1,369 @@
+#include "actors/cluster/planner.hpp"
+
+#include "actors/cluster/group_layout.hpp"
+#include "actors/cluster/move_steps.hpp"
+
+#include <algorithm>
+#include <deque>
+
+namespace understudy::metadata {
+
+namespace {
+
+/// How long a repair or drain waits for an absent joining node, unless the rebuild time is shorter.
+constexpr std::uint64_t joining_absence_ms_max = 30'000;
+/// How long a Raft move between two absent nodes keeps its direction.
+constexpr std::uint64_t reversal_period_ms = 5'000;
+
+struct planned_group {
+  planned_group(node_table& nodes, const std::string& group_name,
+                const cluster_view::placement& group)
+      : name(group_name), placement(group), layout(nodes, group_name, group) {}
+
+  const std::string& name;
+  const cluster_view::placement& placement;
+  group_layout layout;
+  bool has_changes = false;  ///< True once the round has found a change of replicas.
+};
+
+/// The moves in which one node takes part.
+struct node_traffic {
+  std::size_t moves = 0;  ///< The moves of user data that are in progress or start now.
+  bool has_deferred_addition = false;
+  bool has_deferred_removal = false;
+};
+
+/// Computes one plan.
+///
+/// The round finds each change without regard to the limit of moves per node. A change that exceeds
+/// the limit is deferred: the change counts as done for the rest of the round, but does not start.
+/// A busy node therefore never causes a move to the second-best node, which a later move would
+/// undo.
+class planning_round {
+ public:
+  planning_round(const cluster_view& view, const absences& absent)
+      : view_(view), nodes_(view, absent), traffic_(nodes_.size() + 1) {
+    for (const auto& [name, placement] : view.placements)
+      if (name == metadata_group_name)
+        groups_.emplace_front(nodes_, name, placement);
+      else if (!view.is_dropped(name))
+        groups_.emplace_back(nodes_, name, placement);
+    for (const auto& group : groups_) count_moves_in_progress(group);
+    check_absent_share();
+  }
+
+  plan run() && {
+    for_each_partition(&planning_round::cancel_if_stuck);
+    for_each_partition(&planning_round::repair);
+    for_each_partition(&planning_round::drain);
+    if (is_paused_) return std::move(plan_);
+    for_each_partition(&planning_round::resize);
+    for (auto& group : groups_) freeze_degraded_partitions(group);
+    for_each_partition(&planning_round::repair_rules);
+    for (auto& group : groups_) balance_replicas(group);
+    for_each_partition(&planning_round::balance_leaders);
+    return std::move(plan_);
+  }
+
+ private:
+  void for_each_partition(void (planning_round::*step)(planned_group&, std::uint32_t)) {
+    for (auto& group : groups_)
+      for (std::uint32_t i = 0; i < group.placement.partitions.size(); ++i)
+        if (!group.layout.has_user_data() || !is_saturated()) (this->*step)(group, i);
+  }
+
+  /// Returns true if so many changes are deferred that a further search is not worth its time.
+  bool is_saturated() const { return deferred_ > 2 * moves_per_node_max * nodes_.size(); }
+
+  const node_facts& facts_of(node_id node) const { return nodes_[nodes_.index_of(node)]; }
+
+  std::size_t count_present(const std::vector<node_id>& nodes) const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(nodes, [this](node_id node) { return facts_of(node).is_present; }));
+  }
+
+  /// Returns true if enough of `replicas` are present to carry out a move.
+  bool has_quorum(group_kind kind, const std::vector<node_id>& replicas) const {
+    // Half of the multi-writer replicas intersect every write quorum.
+    return 2 * count_present(replicas) + (kind == group_kind::multi_writer) > replicas.size();
+  }
+
+  void count_moves_in_progress(const planned_group& group) {
+    if (!group.layout.has_user_data()) return;
+    for (const auto& each : group.placement.partitions) {
+      // A move that waits for an absent node copies no data, and must not block other moves.
+      if (!each.is_moving() || count_present(each.joining) == 0 ||
+          !has_quorum(group.placement.kind, each.previous.empty() ? each.replicas : each.previous))
+        continue;
+      for (const auto node : each.joining) ++traffic_[nodes_.index_of(node)].moves;
+      if (!each.leaving.is_none()) ++traffic_[nodes_.index_of(each.leaving)].moves;
+    }
+  }
+
+  /// Pauses if more than a third of the nodes is absent, which suggests a network partition.
+  void check_absent_share() {
+    std::size_t members = 0;
+    std::size_t absent = 0;
+    for (node_index node = 0; node < nodes_.size(); ++node) {
+      if (nodes_[node].membership == node_membership::leaving) continue;
+      ++members;
+      if (!nodes_[node].is_present) ++absent;
+    }
+    is_paused_ = 3 * absent > members;
+    if (is_paused_)
+      plan_.pause_reason = std::to_string(absent) + " of " + std::to_string(members) +
+                           " nodes are unreachable, which is more than a third; start those nodes, "
+                           "or run `nodes remove` for the nodes that will not return";
+  }
+
+  /// Returns true unless the round is paused. An operator's removal of `node` overrides the pause.
+  bool may_vacate(const node_facts& node) const {
+    return !is_paused_ || node.membership == node_membership::leaving;
+  }
+
+  void explain(const planned_group& group, std::uint32_t partition, const std::string& problem) {
+    if (plan_.pause_reason.empty())
+      plan_.pause_reason =
+          "partition " + std::to_string(partition) + " of \"" + group.name + "\" " + problem;
+  }
+
+  // -- Starting changes
+
+  node_id id_of(const assignment& current, node_index node) const {
+    if (node == no_node) return {};
+    if (node < nodes_.size()) return nodes_[node].id;
+    return *std::ranges::find(current.replicas, nullptr,
+                              [this](node_id each) { return view_.find(each); });
+  }
+
+  /// Returns true if the partition can carry out `change` now, and keeps a quorum afterwards.
+  bool is_feasible(const planned_group& group, const replica_change& change) {
+    const auto kind = group.placement.kind;
+    const auto& current = group.placement.partitions[change.partition];
+    const auto add = id_of(current, change.add);
+    const auto remove = id_of(current, change.remove);
+    if (kind == group_kind::multi_writer && !remove.is_none() &&
+        count_present(current.retiring) > 0)
+      return false;
+    auto next = current.replicas;
+    std::erase(next, remove);
+    if (!add.is_none()) next.push_back(add);
+    // Dropping an absent node cannot cost a quorum, and `members remove` may have done so already.
+    const bool drops_absent_node = add.is_none() && !nodes_[change.remove].is_present;
+    if (!drops_absent_node && !(has_quorum(kind, current.replicas) && has_quorum(kind, next))) {
+      explain(group, change.partition,
+              "cannot move, because too few of its replicas are reachable; start their nodes, or "
+              "see docs/recovery.md");
+      return false;
+    }
+    return begin_move(kind, current, add, remove, view_.version).has_value();
+  }
+
+  /// Returns true if `change` must wait for other moves of its nodes.
+  bool must_defer(const replica_change& change) const {
+    const auto& target = traffic_[change.add];
+    if (target.moves >= moves_per_node_max || target.has_deferred_removal) return true;
+    if (change.remove == no_node || !nodes_[change.remove].is_present) return false;
+    const auto& source = traffic_[change.remove];
+    return source.moves >= moves_per_node_max || source.has_deferred_addition;
+  }
+
+  /// Starts or defers `change`. Returns false, and does nothing, if the change is not feasible.
+  bool propose(planned_group& group, const replica_change& change) {
+    if (!is_feasible(group, change)) return false;
+    group.layout.apply(change);
+    group.layout.freeze(change.partition);
+    group.has_changes = true;
+    if (group.layout.has_user_data() && change.add != no_node) {
+      const bool has_source = change.remove != no_node;
+      if (must_defer(change)) {
+        ++deferred_;
+        traffic_[change.add].has_deferred_addition = true;
+        if (has_source) traffic_[change.remove].has_deferred_removal = true;
+        return true;
+      }
+      ++traffic_[change.add].moves;
+      if (has_source) ++traffic_[change.remove].moves;
+    }
+    const auto& current = group.placement.partitions[change.partition];
+    plan_.moves.push_back({planned_move::action::move, group.name, change.partition,
+                           id_of(current, change.add), id_of(current, change.remove)});
+    return true;
+  }
+
+  // -- Cancellation
+
+  /// Returns true if the move in `current` should no longer wait for its joining node `node`.
+  bool has_given_up_on(const assignment& current, const node_facts& node) const {
+    if (node.is_present || !may_vacate(node)) return false;
+    const bool is_urgent = !current.leaving.is_none() && !facts_of(current.leaving).is_available();
+    return node.is_lost || (is_urgent && node.absent_ms >= joining_absence_ms_max);
+  }
+
+  void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
+    const auto& current = group.placement.partitions[partition];
+    const auto is_given_up = [&](node_id node) { return has_given_up_on(current, facts_of(node)); };
+    const auto joining = std::ranges::find_if(current.joining, is_given_up);
+    if (joining == current.joining.end()) return;
+    const auto next = cancel_move(group.placement.kind, current, view_.version);
+    if (!next) return;
+    // A cancelled Raft move is a move back. If that move also waits for an absent node, only the
+    // Raft log knows which direction needs neither node. The directions then take turns.
+    for (const auto other : next->joining) {
+      if (facts_of(other).is_present) continue;
+      const auto absent_ms = std::max(facts_of(*joining).absent_ms, facts_of(other).absent_ms);
+      if ((absent_ms / reversal_period_ms % 2 == 0) == (*joining < other)) return;
+    }
+    plan_.moves.push_back({planned_move::action::cancel, group.name, partition});
+  }
+
+  // -- Repair, drain and size
+
+  std::size_t count_active(const planned_group& group, std::uint32_t partition) const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(group.layout.replicas(partition),
+                              [this](node_index node) { return nodes_[node].is_active(); }));
+  }
+
+  static bool is_on_all_hosts(const planned_group& group) {
+    return group.layout.has_user_data() && group.placement.replication_factor == 0;
+  }
+
+  /// Returns the size to which a partition grows. Lost nodes do not enlarge a built-in group.
+  std::size_t size_min(const planned_group& group) const {
+    return group_size(group.name, group.placement,
+                      is_on_all_hosts(group) ? nodes_.active_hosts() : nodes_.usable_hosts());
+  }
+
+  /// Returns the size to which a partition shrinks.
+  std::size_t size_max(const planned_group& group) const {
+    return group_size(group.name, group.placement, nodes_.active_hosts());
+  }
+
+  /// Moves the replica on `node`, which is lost or not active, to another node. Only removes the
+  /// replica if the partition is large enough without it.
+  bool vacate(planned_group& group, std::uint32_t partition, node_index node) {
+    const auto active = count_active(group, partition);
+    const bool is_active = nodes_[node].is_active();
+    if (is_active && active < size_min(group) && grow(group, partition)) return true;
+    const auto others = active - is_active;
+    const auto add =
+        others < size_max(group) ? group.layout.best_addition(partition, node) : no_node;
+    if (add != no_node) return propose(group, {partition, add, node});
+    const bool is_dispensable =
+        others >= size_max(group) ||
+        (!is_active && (is_on_all_hosts(group) || others >= size_min(group)));
+    if (is_dispensable && std::ranges::count(group.layout.removal_order(partition), node) > 0)
+      return propose(group, {partition, no_node, node});
+    if (!is_active || group.placement.replication_factor != 0)
+      explain(
+          group, partition,
+          "has no reachable node to move to; join another node, or start the unreachable nodes");
+    return false;
+  }
+
+  bool grow(planned_group& group, std::uint32_t partition) {
+    const auto add = group.layout.best_addition(partition, no_node);
+    return add != no_node && propose(group, {partition, add, no_node});
+  }
+
+  /// Vacates the first replica of the partition for whose node `is_selected` returns true.
+  void vacate_first(planned_group& group, std::uint32_t partition,
+                    bool (*is_selected)(const node_facts&)) {
+    if (group.layout.is_frozen(partition) || !group.placement.follows.empty()) return;
+    for (const auto node : group.layout.replicas(partition))
+      if (is_selected(nodes_[node]) && may_vacate(nodes_[node]) && vacate(group, partition, node))
+        return;
+  }
+
+  void repair(planned_group& group, std::uint32_t partition) {
+    if (!group.placement.follows.empty()) return follow_service(group, partition);
+    vacate_first(group, partition, [](const node_facts& node) { return node.is_lost; });
+  }
+
+  void drain(planned_group& group, std::uint32_t partition) {
+    vacate_first(group, partition,
+                 [](const node_facts& node) { return !node.is_active() && !node.is_lost; });
+  }
+
+  void resize(planned_group& group, std::uint32_t partition) {
+    if (group.layout.is_frozen(partition)) return;
+    const auto active = count_active(group, partition);
+    if (group.layout.replicas(partition).size() < size_min(group)) {
+      (void)grow(group, partition);
+    } else if (active > size_max(group)) {
+      for (const auto node : group.layout.removal_order(partition))
+        if (propose(group, {partition, no_node, node})) return;
+    }
+  }
+
+  /// Gives a group of virtual addresses the nodes of its service, once the service has moved.
+  void follow_service(planned_group& group, std::uint32_t partition) {
+    if (group.layout.is_frozen(partition)) return;
+    group.layout.freeze(partition);
+    const auto* service = view_.find_assignment(group.placement.follows, 0);
+    if (service != nullptr && service->is_moving()) return;
+    const auto holders = address_holders(view_, group.placement.follows);
+    if (holders.empty())
+      return explain(group, partition, "has no replica on a node that can hold its addresses");
+    const auto& current = group.placement.partitions[partition];
+    replica_change change{partition};
+    for (const auto node : holders)
+      if (!current.involves(node) && facts_of(node).is_available())
+        change.add = nodes_.index_of(node);
+    for (const auto node : current.replicas)
+      if (std::ranges::count(holders, node) == 0 &&
+          (change.remove == no_node || !facts_of(node).is_present))
+        change.remove = nodes_.index_of(node);
+    if (change.remove != no_node ? may_vacate(nodes_[change.remove])
+                                 : change.add != no_node && !is_paused_)
+      (void)propose(group, change);
+  }
+
+  // -- Optional changes
+
+  /// Keeps optional moves away from partitions that are short of a replica.
+  void freeze_degraded_partitions(planned_group& group) {
+    for (std::uint32_t partition = 0; partition < group.placement.partitions.size(); ++partition)
+      for (const auto node : group.layout.replicas(partition))
+        if (!nodes_[node].is_available()) group.layout.freeze(partition);
+  }
+
+  void repair_rules(planned_group& group, std::uint32_t partition) {
+    if (const auto change = group.layout.find_rule_repair(partition)) (void)propose(group, *change);
+  }
+
+  void balance_replicas(planned_group& group) {
+    if (group.has_changes) return;  // The necessary moves may restore the balance by themselves.
+    while (!is_saturated()) {
+      const auto change = group.layout.find_balancing_change();
+      if (!change) return;
+      if (!propose(group, *change)) group.layout.freeze(change->partition);
+    }
+  }
+
+  void balance_leaders(planned_group& group, std::uint32_t partition) {
+    if (group.has_changes) return;  // A move passes on the rank of the replica that it removes.
+    const auto change = group.layout.find_better_leader(partition);
+    if (!change) return;
+    group.layout.prefer(*change);
+    plan_.moves.push_back(
+        {planned_move::action::prefer, group.name, partition, nodes_[change->add].id});
+  }
+
+  const cluster_view& view_;
+  node_table nodes_;
+  std::vector<node_traffic> traffic_;  ///< By node.
+  std::deque<planned_group> groups_;   ///< The metadata group comes first.
+  std::size_t deferred_ = 0;
+  bool is_paused_ = false;
+  plan plan_;
+};
+
+}  // namespace
+
+plan plan_moves(const cluster_view& view, const absences& absent) {
+  return planning_round{view, absent}.run();
+}
+
+}  // namespace understudy::metadata

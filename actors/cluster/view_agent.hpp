@@ -1,0 +1,23 @@
+#pragma once
+/// The view agent: the actor that connects one node to the metadata group.
+///
+/// - Views: the agent receives committed views from the controller, or fetches a view from any peer
+///   whose heartbeat announces a newer version. The agent stores a view, and only then passes the
+///   view to the partition manager. A node that the view names as removed stops permanently.
+/// - Reports and commands (runtime/node/controller_client.hpp): the agent sends them to the
+///   agents of all members of the metadata group, and only the member with the controller reacts.
+/// - Upgrades: the agent tells the controller which groups of the view this node does not run.
+/// - Controller: the agent runs the controller while the local replica leads the metadata group.
+///
+/// Receives ViewRequest, ViewUpdate, MoveReports, ControllerRequest, ClusterCommandReply and
+/// LeaderChanged. Invariants: the stored version never falls, and only committed views are sent.
+
+#include <understudy/actor.hpp>
+#include <understudy/config.hpp>
+
+namespace understudy::metadata {
+
+caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
+                            const std::shared_ptr<const cluster_config>& cluster);
+
+}  // namespace understudy::metadata

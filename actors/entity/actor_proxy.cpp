@@ -1,0 +1,213 @@
+#include "actors/entity/actor_proxy.hpp"
+
+#include "actors/client/actor_transport.hpp"
+#include "messages/text.hpp"
+#include "runtime/mutants.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy::entities {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t actor_calls_pending_max = 10'000;
+constexpr duration actor_retry_delay = 10ms;
+constexpr duration actor_start_timeout = 1s;
+
+/// The ids of the requests that one start of a remote gateway has sent.
+class received_ids {
+ public:
+  /// Returns true if the request `id` is certainly new.
+  bool insert(std::uint64_t id) {
+    if (id <= forgotten_ || !recent_.insert(id).second) return false;
+    if (recent_.size() > 2 * actor_calls_pending_max)
+      forgotten_ = recent_.extract(recent_.begin()).value();
+    return true;
+  }
+
+ private:
+  std::set<std::uint64_t> recent_;
+  std::uint64_t forgotten_ = 0;  ///< The highest id that `recent_` has dropped.
+};
+
+class actor_gateway final : public node_actor {
+ public:
+  actor_gateway(caf::actor_config& config, node_ptr context,
+                std::shared_ptr<const node_status_table> node_table)
+      : node_actor(config, std::move(context)), node_table_(std::move(node_table)) {}
+
+  const char* name() const override { return "actor gateway"; }
+
+  caf::behavior make_behavior() override {
+    register_as(actor_gateway_key());
+    return serve(
+        dispatch_table{{on_frame<message::ActorRequest>(
+                            [this](const frame& f, const understudy::sender&) { on_request(f); }),
+                        on<message::ActorReply>(
+                            [this](auto reply, const understudy::sender&) { on_reply(reply); })}},
+        {[this](const call_actor& call) { start_call(call); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    pending_.clear();
+  }
+
+ private:
+  struct pending_call {
+    call_actor call;
+    bool was_sent = false;
+  };
+
+  // -- The caller's side
+
+  void start_call(const call_actor& call) {
+    if (!node().has_node(node_id_of(call.node)))
+      return call.callback({outcome_kind::rejected, message::Reason::MALFORMED,
+                            "the cluster has no node named \"" + call.node + "\""});
+    if (pending_.size() >= actor_calls_pending_max)
+      return call.callback({outcome_kind::rejected, message::Reason::OVERLOADED,
+                            "too many calls to actors are waiting for a reply"});
+    const auto id = ++last_id_;
+    pending_.emplace(id, pending_call{call});
+    after(node().timing.request_timeout, [this, id] { time_out(id); });
+    try_send(id);
+  }
+
+  void try_send(std::uint64_t id) {
+    const auto found = pending_.find(id);
+    if (found == pending_.end()) return;
+    const auto& call = found->second.call;
+    const auto to = node_id_of(call.node);
+    const auto fill = [&](message::ActorRequest::Builder request) {
+      request.setNonce(nonce_);
+      request.setId(id);
+      request.setActor(call.actor);
+      request.setType(call.type);
+      request.getBody().set(call.body->getRoot<capnp::AnyPointer>().asReader());
+    };
+    const auto error =
+        is_alive(to) ? send_frame<message::ActorRequest>({to, key()}, {}, fill) : errc::unreachable;
+    if (error == errc::none)
+      found->second.was_sent = true;
+    else if (error == errc::unreachable)
+      after(actor_retry_delay, [this, id] { try_send(id); });
+    else
+      pending_.extract(found).mapped().call.callback(
+          {outcome_kind::rejected, message::Reason::OVERLOADED,
+           "the request is too large, or the link to its node is full"});
+  }
+
+  bool is_alive(node_id other) const {
+    return other == node().id ||
+           std::ranges::any_of(node_table_->snapshot(), [other](const node_status& each) {
+             return each.node == other && each.state == node_state::alive;
+           });
+  }
+
+  void on_reply(message::ActorReply::Reader reply) {
+    call_outcome result{outcome_kind::rejected};
+    if (reply.isReply())
+      result = {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
+    else if (reply.isRejection())
+      result = {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
+    else if (reply.isInternalError())
+      result = {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
+    else
+      result = {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
+    if (reply.getNonce() != nonce_) return;
+    if (const auto found = pending_.extract(reply.getId()))
+      found.mapped().call.callback(std::move(result));
+  }
+
+  void time_out(std::uint64_t id) {
+    const auto found = pending_.extract(id);
+    if (!found) return;
+    const auto& [call, was_sent] = found.mapped();
+    const auto timeout = std::to_string(node().timing.request_timeout.count()) + " ms";
+    if (was_sent)
+      call.callback({outcome_kind::unknown, message::Reason::TIMED_OUT,
+                     call.actor + " on " + call.node + " did not reply within " + timeout});
+    else
+      call.callback({outcome_kind::rejected, message::Reason::UNREACHABLE,
+                     "node " + call.node + " was unreachable for " + timeout});
+  }
+
+  // -- The receiver's side
+
+  void on_request(const frame& f) {
+    opened_frame opened{f};
+    const auto request = opened.body<message::ActorRequest>();
+    const std::string receiver = request.getActor();
+    // A late duplicate may come from the sender's previous start, so two starts are remembered.
+    auto& starts = received_[f.head().from.node];
+    auto start =
+        std::ranges::find(starts, request.getNonce(), [](const auto& each) { return each.first; });
+    if (start == starts.end()) {
+      if (starts.size() == 2) starts.erase(starts.begin());
+      start = starts.emplace(starts.end(), request.getNonce(), received_ids{});
+    }
+    if (start->second.insert(request.getId()) || mutant(bug::actor_request_repeated))
+      pass_on(f, receiver, now() + actor_start_timeout);
+  }
+
+  void pass_on(const frame& f, const std::string& receiver, time_point deadline) {
+    if (const auto found = node().registry->find(plain_actor_key(receiver)))
+      return post(found, actor_delivery{f});
+    if (now() < deadline)
+      return after(actor_retry_delay,
+                   [this, f, receiver, deadline] { pass_on(f, receiver, deadline); });
+    reply_to_actor_request(node(), f, actor_reply_kind::undelivered,
+                           "the actor " + receiver + " is not running on " + node().name);
+  }
+
+  std::shared_ptr<const node_status_table> node_table_;
+  std::uint64_t nonce_ = node().ports.random->next();
+  std::uint64_t last_id_ = 0;
+  std::map<std::uint64_t, pending_call> pending_;
+  /// For each node, the nonces of its gateway's latest starts, with the ids of each start.
+  std::map<node_id, std::vector<std::pair<std::uint64_t, received_ids>>> received_;
+};
+
+}  // namespace
+
+actor_key plain_actor_key(const std::string& name) {
+  return actor_key_of("actor/" + name);
+}
+
+void reply_to_actor_request(const node_context& node, const frame& request, actor_reply_kind kind,
+                            std::string_view content) {
+  opened_frame opened{request};
+  const auto original = opened.body<message::ActorRequest>();
+  const auto to = request.head().from;
+  (void)node.send(to.node, make_frame<message::ActorReply>(
+                               {0, {node.id, actor_gateway_key()}, to.actor, {}}, [&](auto reply) {
+                                 reply.setNonce(original.getNonce());
+                                 reply.setId(original.getId());
+                                 switch (kind) {
+                                   case actor_reply_kind::reply:
+                                     return reply.setReply(data_of(content));
+                                   case actor_reply_kind::rejection:
+                                     return reply.setRejection(std::string{content});
+                                   case actor_reply_kind::undelivered:
+                                     return reply.setUndelivered(std::string{content});
+                                   case actor_reply_kind::internal_error:
+                                     return reply.setInternalError(std::string{content});
+                                 }
+                               }));
+}
+
+caf::actor spawn_actor_gateway(caf::actor_system& system, const node_ptr& node,
+                               std::shared_ptr<const node_status_table> node_table) {
+  return system.spawn<actor_gateway>(node, std::move(node_table));
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,402 @@
+#include "actors/health/heartbeat_monitor.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/health/clock_skew_monitor.hpp"
+#include "actors/health/phi_accrual.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/cluster/node_discovered.hpp"
+#include "runtime/node/memory_limit.hpp"
+
+#include <algorithm>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// The thresholds for notifying early watchers (see watch_nodes::early). The time without a
+/// heartbeat must reach this phi value, and must exceed the scheduling delays of a loaded host.
+constexpr double early_phi = 3;
+constexpr milliseconds early_silence_min{100};
+
+constexpr auto alive_metric = "understudy_node_alive";
+
+struct monitored_node {
+  monitored_node(peer other, phi_accrual::options options)
+      : identity(std::move(other)), detector(options) {}
+
+  peer identity;
+  phi_accrual detector;
+  node_state state = node_state::unknown;
+  std::uint64_t version = 0;
+  std::string reason;
+  std::uint64_t incarnation = 0;        ///< 0 until the first heartbeat arrives.
+  std::uint64_t ended_incarnation = 0;  ///< The last incarnation that left or was replaced.
+  /// Until this time, heartbeats of `ended_incarnation` are ignored as delayed.
+  time_point ignore_ended_until;
+  std::optional<time_point> last_contact;
+  bool suspected_early = false;  ///< True if only the early watchers were notified of a suspicion.
+  metrics::gauge alive_gauge;
+};
+
+struct status_watcher {
+  caf::actor actor;
+  bool early;
+};
+
+class heartbeat_monitor final : public node_actor {
+ public:
+  heartbeat_monitor(caf::actor_config& config, node_ptr context,
+                    std::shared_ptr<node_status_table> table);
+
+ protected:
+  caf::behavior make_behavior() override;
+
+ private:
+  void follow_view();
+  bool was_removed(const peer& other) const;
+  void add(const peer& other);
+  void forget(const monitored_node& target);
+  void tick();
+  void check_clocks(time_point time);
+  void send_heartbeats();
+  void poll_memory();
+  void record_memory(const monitored_node& target, message::Heartbeat::Reader heartbeat);
+  void discount_local_pause(time_point now);
+  void check_liveness(monitored_node& target, time_point now);
+  void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
+  void on_leave(node_id from, std::uint64_t incarnation);
+  void end_incarnation(monitored_node& target, time_point time);
+  void set_state(monitored_node& target, node_state state, std::string reason,
+                 bool process_ended = false);
+  void on_link_down(const link_down& down);
+  void notify_early(const monitored_node& target, node_state state, const char* reason,
+                    bool process_ended = false);
+  void publish(const monitored_node& target);
+  void add_watcher(const watch_nodes& watch);
+  void send_leave();
+  monitored_node* find(node_id id);
+
+  std::shared_ptr<node_status_table> table_;
+  phi_accrual::options detector_options_;
+  view_ptr view_ = node().view();  ///< The view that `nodes_` reflects.
+  std::vector<monitored_node> nodes_;
+  std::vector<status_watcher> watchers_;
+  std::uint64_t last_version_ = 0;
+  std::uint64_t sequence_ = 0;
+  time_point tick_due_;
+  metrics::histogram loop_delays_ = node().metrics->make_histogram(
+      "understudy_event_loop_delay_seconds", "Time by which the heartbeat timer fired late");
+  time_point on_schedule_since_;  ///< The time since which no local tick has been late.
+  time_point grace_until_;
+  metrics::counter local_pauses_;
+  clock_skew_monitor skew_monitor_;
+  time_point clock_check_due_;
+};
+
+heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context,
+                                     std::shared_ptr<node_status_table> table)
+    : node_actor(config, std::move(context)), table_(std::move(table)), skew_monitor_(node()) {
+  const auto& timing = node().timing;
+  // With these options, phi reaches 8 after about 9 heartbeat intervals without a heartbeat.
+  detector_options_ = {timing.heartbeat, timing.heartbeat * 3 / 2};
+  for (const auto& other : view_->nodes) add(other);
+  local_pauses_ = node().metrics->make_counter(
+      "understudy_local_pauses_total",
+      "Number of pauses of this process that delayed the failure detector");
+  register_as(monitor_key());
+}
+
+/// Reads the view instead of subscribing, because the monitor starts before the partition manager
+/// and outlives the restarts of the partition manager.
+void heartbeat_monitor::follow_view() {
+  const auto previous = std::exchange(view_, node().view());
+  if (previous == view_) return;
+  const auto has_left = [&](const monitored_node& target) {
+    const auto id = target.identity.id;
+    return was_removed(target.identity) || (previous->find(id) && !view_->find(id));
+  };
+  for (const auto& target : nodes_)
+    if (has_left(target)) forget(target);
+  std::erase_if(nodes_, has_left);
+  for (const auto& other : view_->nodes) add(other);
+}
+
+bool heartbeat_monitor::was_removed(const peer& other) const {
+  return !view_->find(other.id) && std::ranges::count(view_->removed_nodes, other.name) > 0;
+}
+
+void heartbeat_monitor::forget(const monitored_node& target) {
+  const auto& other = target.identity;
+  if (table_) table_->erase(other.id);
+  if (node().memory) node().memory->on_peer_removed(other.id);
+  node().clocks->forget(other.id);
+  node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
+  node().ports.busy_heartbeat->set_incarnation(other.id, 0);
+  skew_monitor_.forget(other);
+  const node_status_changed change{other.id, node_state::suspected, ++last_version_,
+                                   "was removed from the cluster"};
+  for (const auto& each : watchers_) post(each.actor, change);
+}
+
+void heartbeat_monitor::add(const peer& other) {
+  if (other.id == node().id || find(other.id) != nullptr || was_removed(other)) return;
+  nodes_.emplace_back(other, detector_options_);
+  nodes_.back().alive_gauge = node().metrics->make_gauge(
+      alive_metric, "1 if the failure detector considers the node alive, else 0",
+      {{"node", other.name}});
+  publish(nodes_.back());
+}
+
+caf::behavior heartbeat_monitor::make_behavior() {
+  set_down_handler([this](const caf::down_msg& down) {
+    std::erase_if(watchers_,
+                  [&](const status_watcher& w) { return w.actor.address() == down.source; });
+  });
+  set_exit_handler([this](const caf::exit_msg& exit) {
+    if (!exit.reason) return;
+    if (exit.reason == caf::exit_reason::user_shutdown) send_leave();
+    quit(exit.reason);
+  });
+  tick_due_ = grace_until_ = on_schedule_since_ = now();
+  tick();
+  dispatch_table table{{
+      on<message::Heartbeat>(
+          [this](message::Heartbeat::Reader heartbeat, const understudy::sender& from) {
+            if (heartbeat.getViewVersion() > node().view()->version)
+              post(node().registry->find(view_agent_key()), newer_view_seen{from.node});
+            auto* other = find(from.node);
+            if (other == nullptr) return;
+            on_heartbeat(*other, heartbeat.getIncarnation());
+            node().clocks->record(from.node, heartbeat.getWallMillis(), now());
+            record_memory(*other, heartbeat);
+          }),
+      on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
+        on_leave(from.node, leave.getIncarnation());
+      }),
+  }};
+  return serve(std::move(table), {[this](const watch_nodes& watch) { add_watcher(watch); },
+                                  [this](const link_down& down) { on_link_down(down); },
+                                  [this](const link_up&) { send_heartbeats(); },
+                                  [this](const node_discovered& discovered) {
+                                    follow_view();
+                                    add({discovered.node, discovered.name});
+                                  }});
+}
+
+void heartbeat_monitor::tick() {
+  const auto time = now();
+  node().ports.busy_heartbeat->on_loop_iteration();
+  const auto delay = time - tick_due_;
+  loop_delays_.observe(delay);
+  if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
+  if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
+  follow_view();
+  poll_memory();
+  send_heartbeats();
+  if (time >= grace_until_)
+    for (auto& target : nodes_) check_liveness(target, time);
+  if (time >= clock_check_due_) check_clocks(time);
+  tick_due_ = time + node().timing.heartbeat;
+  after(node().timing.heartbeat, [this] { tick(); });
+}
+
+void heartbeat_monitor::check_clocks(time_point time) {
+  clock_check_due_ = time + clock_skew_monitor::interval;
+  skew_monitor_.check({node().id, node().name});
+  for (const auto& target : nodes_) skew_monitor_.check(target.identity);
+}
+
+void heartbeat_monitor::send_heartbeats() {
+  auto heartbeat = make_frame<message::Heartbeat>(
+      {0, {node().id, key()}, key(), {}}, [this](message::Heartbeat::Builder builder) {
+        builder.setSequence(++sequence_);
+        builder.setIncarnation(node().incarnation);
+        builder.setWallMillis(node().ports.clock->wall_ms());
+        if (const auto view = node().view(); view->generation() > 0)
+          builder.setViewVersion(view->version);
+        if (!node().memory) return;
+        const auto report = node().memory->report();
+        auto memory = builder.initMemory();
+        memory.setLimitBytes(report.limit);
+        memory.setRoomBytes(report.room);
+        memory.setRecordBytes(report.records);
+      });
+  for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
+}
+
+void heartbeat_monitor::poll_memory() {
+  if (!node().memory) return;
+  if (const auto change = node().memory->poll(); !change.empty())
+    node().ports.log->write(severity::event, change);
+}
+
+void heartbeat_monitor::record_memory(const monitored_node& target,
+                                      message::Heartbeat::Reader heartbeat) {
+  if (!node().memory || !heartbeat.hasMemory() || target.state != node_state::alive) return;
+  const auto memory = heartbeat.getMemory();
+  node().memory->on_peer_report(
+      target.identity.id, target.identity.name,
+      {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes()});
+}
+
+// Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed
+// during the pause are no evidence that a peer has failed.
+void heartbeat_monitor::discount_local_pause(time_point time) {
+  local_pauses_.add();
+  grace_until_ = time + node().timing.heartbeat_timeout;
+  for (auto& target : nodes_) target.detector.skip_interval(time);
+  auto delay = std::chrono::duration_cast<milliseconds>(time - tick_due_);
+  node().ports.log->write(severity::warning, "heartbeat_late", {{"late_ms", delay.count()}});
+}
+
+void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
+  // The next heartbeat is not due yet.
+  if (target.state != node_state::alive || target.detector.silence(time) < node().timing.heartbeat)
+    return;
+  // A node that runs a long task cannot send normal heartbeats, so count from the last busy
+  // heartbeat.
+  const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
+  if (time - last_busy < target.detector.silence(time)) target.detector.skip_interval(last_busy);
+  const auto silence = target.detector.silence(time);
+  const auto phi = target.detector.phi(time);
+  if (silence < node().timing.heartbeat_timeout && phi < node().timing.phi_threshold) {
+    // Warn early only if the local ticks were on time. Under CPU load, the peers are probably
+    // delayed as much as this node.
+    const bool unusual = silence >= early_silence_min && phi >= early_phi;
+    if (unusual && on_schedule_since_ <= time - silence &&
+        !std::exchange(target.suspected_early, true))
+      notify_early(target, node_state::unknown, "has missed heartbeats");
+    return;
+  }
+  auto elapsed = target.last_contact ? time - *target.last_contact : silence;
+  auto ms = std::chrono::duration_cast<milliseconds>(elapsed).count();
+  set_state(target, node_state::suspected, "sent no heartbeat for " + std::to_string(ms) + " ms");
+}
+
+void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incarnation) {
+  const auto time = now();
+  if (incarnation == 0) return;
+  if (incarnation == target.ended_incarnation && time < target.ignore_ended_until) return;
+  const bool restarted = target.incarnation != 0 && target.incarnation != incarnation;
+  if (restarted) end_incarnation(target, time);
+  if (restarted || target.state != node_state::alive) {
+    target.detector.reset(time);
+    node().ports.busy_heartbeat->set_incarnation(target.identity.id, incarnation);
+  }
+  target.incarnation = incarnation;
+  target.detector.record_heartbeat(time);
+  target.last_contact = time;
+  if (table_) table_->record_contact(target.identity.id, time);
+  const bool suspected_early = std::exchange(target.suspected_early, false);
+  if (restarted)
+    set_state(target, node_state::alive, "was restarted", true);
+  else if (target.state == node_state::unknown)
+    set_state(target, node_state::alive, "is reachable");
+  else if (target.state == node_state::suspected)
+    set_state(target, node_state::alive, "is reachable again");
+  else if (suspected_early)
+    notify_early(target, node_state::alive, "is reachable again");
+}
+
+void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
+  auto* target = find(from);
+  if (target == nullptr || incarnation == 0 || target->incarnation != incarnation) return;
+  end_incarnation(*target, now());
+  if (target->state == node_state::alive)
+    set_state(*target, node_state::suspected, "has shut down");
+}
+
+// Ignores the heartbeats of the ended incarnation for one timeout, because some may still be in
+// flight. If the incarnation is in fact still running, later heartbeats mark the node as alive
+// again.
+void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time) {
+  target.ended_incarnation = target.incarnation;
+  target.ignore_ended_until = time + node().timing.heartbeat_timeout;
+  node().ports.busy_heartbeat->set_incarnation(target.identity.id, 0);
+}
+
+void heartbeat_monitor::set_state(monitored_node& target, node_state state, std::string reason,
+                                  bool process_ended) {
+  target.state = state;
+  target.suspected_early = false;
+  target.reason = std::move(reason);
+  target.version = ++last_version_;
+  if (node().memory && state != node_state::alive) node().memory->on_peer_down(target.identity.id);
+  target.alive_gauge.set(state == node_state::alive ? 1 : 0);
+  publish(target);
+  node().ports.log->write(
+      severity::event,
+      target.identity.name + " " + target.reason + " (seen from " + node().name + ")",
+      {{"event", state == node_state::alive ? "node_alive" : "node_suspected"}});
+  for (const auto& each : watchers_)
+    post(each.actor, node_status_changed{target.identity.id, target.state, target.version,
+                                         target.reason, process_ended});
+}
+
+/// Handles a closed or refused connection. The kernel closes the connections of a dead process
+/// first, but with a busy disk the port may take another second to refuse connections. A closed
+/// connection therefore already notifies the early watchers.
+void heartbeat_monitor::on_link_down(const link_down& down) {
+  auto* target = find(down.node);
+  if (target == nullptr || target->state != node_state::alive) return;
+  if (down.refused)
+    set_state(*target, node_state::suspected, "is gone (its port refuses connections)", true);
+  else if (!std::exchange(target->suspected_early, true))
+    notify_early(*target, node_state::unknown, "has closed its connection", true);
+}
+
+void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,
+                                     const char* reason, bool process_ended) {
+  node().ports.log->write(
+      severity::info, "node_suspicion_changed",
+      {{"peer", target.identity.name}, {"state", to_string(state)}, {"reason", reason}});
+  for (const auto& each : watchers_)
+    if (each.early)
+      post(each.actor,
+           node_status_changed{target.identity.id, state, target.version, reason, process_ended});
+}
+
+void heartbeat_monitor::publish(const monitored_node& target) {
+  if (table_)
+    table_->put({target.identity.id, target.identity.name, target.state, target.version,
+                 target.reason, target.last_contact});
+}
+
+void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
+  const auto& watcher = watch.watcher;
+  if (!watcher) return;
+  if (std::ranges::find(watchers_, watcher, &status_watcher::actor) == watchers_.end()) {
+    watchers_.push_back({watcher, watch.early});
+    monitor(watcher);
+  }
+  for (const auto& target : nodes_)
+    post(watcher,
+         node_status_changed{target.identity.id, target.state, target.version, target.reason});
+}
+
+void heartbeat_monitor::send_leave() {
+  for (const auto& target : nodes_)
+    (void)send_frame<message::Leave>(
+        {target.identity.id, key()}, {},
+        [this](message::Leave::Builder leave) { leave.setIncarnation(node().incarnation); });
+}
+
+monitored_node* heartbeat_monitor::find(node_id id) {
+  for (auto& target : nodes_)
+    if (target.identity.id == id) return &target;
+  return nullptr;
+}
+
+}  // namespace
+
+caf::actor spawn_heartbeat_monitor(caf::actor_system& system, node_ptr node,
+                                   std::shared_ptr<node_status_table> table) {
+  return system.spawn<heartbeat_monitor>(std::move(node), std::move(table));
+}
+
+}  // namespace understudy

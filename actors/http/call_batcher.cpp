@@ -1,0 +1,295 @@
+#include "actors/http/call_batcher.hpp"
+
+#include "actors/client/gateway.hpp"
+#include "actors/http/admin_responses.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/json/json.hpp"
+#include "runtime/node/memory_limit.hpp"
+
+#include <capnp/dynamic.h>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// The size of the largest request or reply that the socket thread converts.
+constexpr std::size_t small_message_bytes_max = 4u << 10;
+
+/// Returns the response headers for the read-your-writes token, the staleness of the reply and the
+/// ETag.
+http_headers headers_of(const call_outcome& outcome) {
+  http_headers headers;
+  if (auto token = format_read_token(outcome.index, outcome.session_token); !token.empty())
+    headers.emplace("Understudy-Index", std::move(token));
+  if (outcome.age)
+    headers.emplace(
+        "Understudy-Age-Ms",
+        std::to_string(std::chrono::ceil<std::chrono::milliseconds>(*outcome.age).count()));
+  if (outcome.etag != 0) headers.emplace(etag_header, format_etag(outcome.etag));
+  return headers;
+}
+
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
+  switch (outcome.kind) {
+    case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
+    case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
+    case outcome_kind::done: break;
+  }
+  capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
+  if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
+    return {404, R"({"error":"the entity does not exist","exists":false})", "application/json",
+            headers_of(outcome)};
+  return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
+          .headers = headers_of(outcome)};
+}
+
+/// Estimates the size of `reply` as JSON, in which a byte that is not printable takes up to six.
+std::size_t json_bytes_of(std::string_view reply) {
+  const auto is_escaped = [](char c) { return static_cast<signed char>(c) < ' '; };
+  return reply.size() + 5 * static_cast<std::size_t>(std::ranges::count_if(reply, is_escaped));
+}
+
+/// Returns the outcome of a request whose reply the node has no memory to convert.
+call_outcome unconverted_outcome(bool is_read_only) {
+  const std::string cause =
+      "the JSON replies at this node would exceed their limit, an eighth of memory_max: ask for "
+      "less data at a time";
+  if (is_read_only) return {outcome_kind::rejected, message::Reason::OVERLOADED, cause};
+  return {outcome_kind::unknown, message::Reason::NONE, "the request was executed, but " + cause};
+}
+
+struct parsed_call {
+  std::uint64_t type;
+  std::shared_ptr<capnp::MessageBuilder> body;
+  capnp::StructSchema reply;
+};
+
+result<parsed_call> parse_call(const service::request_type* type, std::string_view json) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  if (const auto parsed = request_from_json(json, *type, *body); !parsed) return parsed.error();
+  return parsed_call{type->id, std::move(body), type->reply};
+}
+
+/// An empty body stands for a request whose fields all have their default values.
+result<parsed_call> parse_call(const entity_target& target, std::string_view json) {
+  const auto invoke = capnp::typeId<message::Invoke>();
+  const auto* handler = target.handler;
+  if (handler == nullptr)
+    return parsed_call{invoke, entities::make_invoke(target.entity->name, target.key),
+                       target.entity->state};
+  auto body = entities::make_invoke(target.entity->name, target.key, handler->type());
+  const auto request =
+      body->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
+  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
+    return parsed.error();
+  return parsed_call{invoke, std::move(body), handler->reply};
+}
+
+/// Returns the type under which the metrics count a call.
+std::uint64_t counted_type_of(const call_target& target) {
+  const auto* entity = std::get_if<entity_target>(&target);
+  if (entity == nullptr) return std::get<0>(target)->id;
+  return entity_call_type(entity->entity->name, entity->handler ? entity->handler->type() : 0);
+}
+
+/// Returns true if the keys of a call are known only once its body has been parsed.
+bool has_keys_in_body(const call_target& target) {
+  return target.index() == 0 && std::get<0>(target)->keys_of;
+}
+
+/// Returns the records that a call accesses, or an empty set if the request type does not say.
+/// `body` may be null unless has_keys_in_body().
+key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
+  if (const auto* entity = std::get_if<entity_target>(&target)) return {.keys = {entity->key}};
+  const auto& keys_of = std::get<0>(target)->keys_of;
+  return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
+}
+
+/// Returns the refusal of a call whose keys the client may not access. See declared_keys().
+std::optional<http_response> check_keys(const call_target& target, capnp::MessageBuilder* body,
+                                        const submit_options& options, const http_access& access) {
+  const auto rights = access.rights();
+  const auto needed = options.read_only ? user_role::read : user_role::write;
+  if (rights->allows(needed) || rights->allows(needed, declared_keys(target, body)))
+    return std::nullopt;
+  return access.refuse("access to all keys that the request may touch");
+}
+
+/// Returns a flow for each pair of a user and a request type, with a lane for each key.
+request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
+                     const http_access& access, std::uint64_t caller) {
+  std::uint64_t lane = 0;
+  if (const auto* entity = std::get_if<entity_target>(&target)) {
+    lane = actor_key_of(entity->key).value;
+  } else {
+    try {
+      const auto declared = declared_keys(target, &body);
+      if (!declared.keys.empty()) lane = actor_key_of(declared.keys.front()).value;
+    } catch (...) {  // The handler reports the invalid request.
+    }
+  }
+  return {.flow = static_cast<std::uint32_t>(actor_key_of(access.user_name()).value ^
+                                             counted_type_of(target)),
+          .lane = static_cast<std::uint16_t>(lane),
+          .caller = caller};
+}
+
+/// Returns the response for a request whose outcome never arrives.
+const http_response& fallback_response(const submit_options& options) {
+  static const auto for_reads = rejected_response(
+      message::Reason::TIMED_OUT, "the node stopped or did not respond in time; retry the request");
+  static const auto for_writes = unknown_response(
+      "the node stopped or did not respond in time; the request may or may not have been executed");
+  return options.read_only ? for_reads : for_writes;
+}
+
+}  // namespace
+
+/// The requests to one service that travel to the gateway together. An HTTP thread calls add() and
+/// submit(). Afterwards, only the gateway accesses the batch.
+class call_batcher::batch : public std::enable_shared_from_this<batch> {
+ public:
+  batch(node_ptr node, std::string service)
+      : node_(std::move(node)), service_(std::move(service)) {}
+
+  /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
+  void add(const call_target& target, std::string_view json, const submit_options& options,
+           const http_access& access, const http_reply& reply, std::uint64_t caller) {
+    auto parsed = std::visit([json](const auto& each) { return parse_call(each, json); }, target);
+    const auto counted_as = counted_type_of(target);
+    const auto reject = [&](const http_response& response) {
+      count_request(*node_, service_, counted_as, request_result::rejected);
+      reply.send(response);
+    };
+    if (!parsed) return reject(error_response(400, parsed.error().text));
+    if (has_keys_in_body(target))
+      if (const auto refusal = check_keys(target, parsed->body.get(), options, access))
+        return reject(*refusal);
+    reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
+                       fallback_response(options));
+    const auto flow = flow_of(target, *parsed->body, access, caller);
+    requests_.push_back(
+        {parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow});
+    calls_.push_back({reply, parsed->reply, {}});
+    calls_.back().is_read_only = options.read_only;
+    if (access.rights()->role < user_role::write) calls_.back().reader = access;
+  }
+
+  /// Rejects a request whose client has given up before the body was parsed.
+  void refuse_abandoned(const call_target& target, const http_reply& reply) const {
+    count_request(*node_, service_, counted_type_of(target), request_result::unavailable);
+    reply.send(rejected_response(message::Reason::OVERLOADED,
+                                 "the node is overloaded, and the client closed its connection "
+                                 "while the request was waiting"));
+  }
+
+  void submit() {
+    if (requests_.empty()) return;
+    gateway_ = node_->registry->find(gateway_key(service_));
+    if (!gateway_) {
+      for (const auto& each : requests_)
+        count_request(*node_, service_, each.counted_as, request_result::unavailable);
+      for (const auto& each : calls_)
+        each.reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+      return;
+    }
+    for (std::size_t i = 0; i < requests_.size(); ++i)
+      requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
+        self->on_outcome(i, std::move(outcome));
+      };
+    understudy::post(gateway_, execute_batch{std::exchange(requests_, {})});
+  }
+
+ private:
+  struct call {
+    http_reply reply;
+    capnp::StructSchema schema;
+    call_outcome outcome;
+    std::optional<http_access> reader = {};  ///< Set if the client may not write.
+    bool is_read_only = false;
+    std::shared_ptr<void> reservation = {};  ///< The memory for converting a large reply.
+
+    void respond() const {
+      const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
+      reply.send(is_refused ? reader->refuse("the role write") : response_of(outcome, schema));
+    }
+  };
+
+  /// Collects an outcome. The gateway runs the posted task after its current message, and so after
+  /// the other outcomes that have arrived in that message.
+  void on_outcome(std::size_t index, call_outcome outcome) {
+    auto done = std::move(calls_[index]);
+    done.outcome = std::move(outcome);
+    if (done.outcome.reply.size() > small_message_bytes_max && node_->memory) {
+      done.reservation = node_->memory->reserve_for_conversion(json_bytes_of(done.outcome.reply));
+      if (!done.reservation) std::exchange(done.outcome, unconverted_outcome(done.is_read_only));
+    }
+    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max)
+      return http_reply{done.reply}.convert_on_worker(
+          bytes, [large = std::move(done)] { large.respond(); });
+    if (completed_.empty())
+      understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
+    completed_.push_back(std::move(done));
+  }
+
+  void send_completed() {
+    const auto any_reply = completed_.front().reply;
+    any_reply.run_on_socket_thread([completed = std::exchange(completed_, {})] {
+      for (const auto& each : completed) each.reply.run([&] { each.respond(); });
+    });
+  }
+
+  node_ptr node_;
+  std::string service_;
+  caf::actor gateway_;
+  std::vector<execute_request> requests_;
+  std::vector<call> calls_;      ///< One element per request, in the same order.
+  std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
+};
+
+void call_batcher::refuse(const std::string& service_name, const http_response& response,
+                          const http_reply& reply) const {
+  count_request(*node_, service_name, 0, request_result::rejected);
+  reply.send(response);
+}
+
+void call_batcher::execute(const std::string& service_name, const call_target& target,
+                           std::string json, const submit_options& options,
+                           const http_access& access, const http_reply& reply) {
+  if (!has_keys_in_body(target))
+    if (const auto refusal = check_keys(target, nullptr, options, access)) {
+      count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
+      return reply.send(*refusal);
+    }
+  const auto caller = ++last_caller_;
+  reply.on_disconnect([node = node_.get(), service_name, caller] {
+    understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
+  });
+  if (const auto bytes = json.size(); bytes > small_message_bytes_max) {
+    // Unknown, because the worker may submit the request just as this time ends.
+    reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
+    return reply.convert_on_worker(bytes,
+                                   [alone = std::make_shared<batch>(node_, service_name), target,
+                                    json = std::move(json), options, access, reply, caller] {
+                                     if (reply.is_abandoned())
+                                       return alone->refuse_abandoned(target, reply);
+                                     alone->add(target, json, options, access, reply, caller);
+                                     alone->submit();
+                                   });
+  }
+  auto& open = open_batches_[service_name];
+  if (const auto joined = open.lock())
+    return joined->add(target, json, options, access, reply, caller);
+  const auto started = std::make_shared<batch>(node_, service_name);
+  open = started;
+  reply.run_on_socket_thread([&open, started] {
+    open.reset();
+    started->submit();
+  });
+  started->add(target, json, options, access, reply, caller);
+}
+
+}  // namespace understudy

@@ -1,0 +1,71 @@
+#include "actors/http/dashboard_api.hpp"
+
+#include "actors/http/admin_responses.hpp"
+#include "actors/status/dashboard/cluster_json.hpp"
+#include "actors/status/dashboard/dashboard_actor.hpp"
+#include "actors/node/embedded_web_file.hpp"
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::milliseconds cluster_query_timeout{2500};
+
+/// The page runs only its own scripts, talks only to its own node, and cannot be framed. The last
+/// directive makes the browser refuse any assignment of a string as markup.
+constexpr const char* content_security_policy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'";
+
+struct web_file {
+  std::string_view path;
+  std::string_view source;
+  const char* content_type;
+};
+constexpr web_file web_files[] = {
+    {"/", "dashboard/web/index.html", "text/html"},
+    {"/api/dashboard/dashboard.css", "dashboard/web/dashboard.css", "text/css"},
+    {"/api/dashboard/dashboard.js", "dashboard/web/dashboard.js", "text/javascript"},
+    {"/api/dashboard/dom.js", "dashboard/web/dom.js", "text/javascript"},
+    {"/api/dashboard/grid.js", "dashboard/web/grid.js", "text/javascript"},
+    {"/api/dashboard/history.js", "dashboard/web/history.js", "text/javascript"},
+    {"/api/dashboard/tools.js", "dashboard/web/tools.js", "text/javascript"},
+    {"/api/dashboard/chart.js", UNDERSTUDY_CHART_JS, "text/javascript"}};
+
+}  // namespace
+
+std::optional<http_response> dashboard_file(std::string_view path) {
+  for (const auto& each : web_files)
+    if (each.path == path)
+      return http_response{200,
+                           std::string{embedded_web_file(each.source)},
+                           std::string{each.content_type} + "; charset=utf-8",
+                           {{"Cache-Control", "no-cache"},
+                            {"Content-Security-Policy", content_security_policy},
+                            {"Referrer-Policy", "same-origin"},
+                            {"X-Content-Type-Options", "nosniff"}}};
+  return std::nullopt;
+}
+
+void send_node_list(const node_context& node, const http_reply& reply) {
+  reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
+  const auto respond = [reply](const auto& snapshot) {
+    reply.run_on_worker([reply, snapshot] { reply.send({200, node_list_json(*snapshot)}); });
+  };
+  post(node.registry->find(dashboard_key()), cluster_query{respond});
+}
+
+void cluster_api::handle(const node_context& node, bool for_operator, const http_reply& reply) {
+  reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
+  const auto respond = [this, for_operator, reply](const auto& snapshot) {
+    reply.run_on_worker([this, for_operator, reply, snapshot] {
+      auto& last = cache_[for_operator ? 1 : 0];
+      if (last.snapshot != snapshot) last = {snapshot, cluster_json(*snapshot, for_operator)};
+      reply.send({200, last.json, "application/json", {{"Cache-Control", "no-store"}}});
+    });
+  };
+  post(node.registry->find(dashboard_key()), cluster_query{respond});
+}
+
+}  // namespace understudy

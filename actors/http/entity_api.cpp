@@ -1,0 +1,333 @@
+#include "actors/http/entity_api.hpp"
+
+#include "actors/client/gateway.hpp"
+#include "actors/client/subscription.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/admin_responses.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/config/node_endpoints.hpp"
+#include "runtime/config/patterns.hpp"
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/json/json.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+
+namespace understudy {
+
+namespace {
+
+/// Removes the first segment and its '/' from `path`, and returns the segment.
+std::string take_segment(std::string_view& path) {
+  const std::string segment{path.substr(0, path.find('/'))};
+  path.remove_prefix(std::min(path.size(), segment.size() + 1));
+  return segment;
+}
+
+/// Returns the position of the last '/' in `rest` that separates two segments, or npos. `rest` must
+/// be a suffix of the request's path.
+std::size_t last_separator(std::string_view rest, const http_request& request) {
+  const auto offset = request.path.size() - rest.size();
+  for (auto at = rest.size(); at-- > 0;)
+    if (rest[at] == '/' && !std::ranges::binary_search(request.encoded_slashes, offset + at))
+      return at;
+  return std::string_view::npos;
+}
+
+/// Returns "; choose one of: " and the names of the elements of `all` for which `name_of` returns a
+/// name.
+template <class Range, class NameOf>
+std::string list_choices(const Range& all, NameOf name_of) {
+  std::string text;
+  for (const auto& each : all)
+    if (const std::string name = name_of(each); !name.empty())
+      text += (text.empty() ? "; choose one of: " : ", ") + name;
+  return text;
+}
+
+std::string struct_json(std::string_view bytes, capnp::StructSchema schema) {
+  capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+  return to_json(reader.getRoot<capnp::DynamicStruct>(schema));
+}
+
+/// Sends the states of an entity to one HTTP client.
+class event_stream final : public subscription {
+ public:
+  event_stream(const entity_target& target, http_access access, http_reply reply)
+      : schema_(target.entity->state),
+        key_(target.key),
+        access_(std::move(access)),
+        reply_(std::move(reply)) {}
+  ~event_stream() override { reply_.finish(); }
+
+  bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (!value->encoded) value->encoded = encode(*value);
+    return !is_closed() && reply_.write(*value->encoded) == http_stream_state::open;
+  }
+  bool is_closed() const override { return *has_ended_ || !access_.allows(user_role::read, key_); }
+  void keep_alive() override { (void)reply_.write(":\n\n"); }
+
+  const std::shared_ptr<std::atomic<bool>>& ended_flag() const { return has_ended_; }
+
+ private:
+  std::string encode(const watched_value& value) const try {
+    if (value.is_stale) return "event: stale\ndata: {}\n\n";
+    return "data: " + (value.bytes.empty() ? "null" : struct_json(value.bytes, schema_)) + "\n\n";
+  } catch (const kj::Exception& e) {
+    return "event: failure\ndata: " +
+           to_json(std::string{"the state has no JSON form: "} + e.getDescription().cStr()) +
+           "\n\n";
+  }
+
+  capnp::StructSchema schema_;
+  std::string key_;
+  http_access access_;
+  http_reply reply_;
+  std::shared_ptr<std::atomic<bool>> has_ended_ = std::make_shared<std::atomic<bool>>(false);
+};
+
+std::string entity_json(const detail::receiver_info& entity) {
+  std::vector<std::string> requests;
+  std::vector<std::string> reads;
+  for (const auto& each : entity.handlers) {
+    if (each.is_public) requests.push_back(to_json(each.name()));
+    if (each.is_public && each.is_read_only) reads.push_back(requests.back());
+  }
+  return fmt::format(
+      R"({{"name":{},"class":{},"public_state":{},"requests":[{}],"read_only":[{}]}})",
+      to_json(entity.name), to_json(entity.class_id), entity.public_state, fmt::join(requests, ","),
+      fmt::join(reads, ","));
+}
+
+std::string dead_letter_json(const entities::entity_host& host, const std::string& id,
+                             message::StoredMessage::Reader letter) {
+  const auto to = letter.getReceiver();
+  const bool is_answer = !letter.getAnswer().isNone();
+  const auto* owner = host.find_service(to.getService().cStr());
+  const auto* receiver = owner == nullptr ? nullptr : owner->find(to.getName().cStr());
+  const auto* handler = receiver == nullptr ? nullptr : receiver->find(letter.getType(), is_answer);
+  std::string body = "null";
+  try {
+    if (handler != nullptr) body = struct_json(text_of(letter.getBody()), handler->request);
+  } catch (const kj::Exception&) {  // The body has no JSON form.
+  }
+  const auto* kind = is_answer                 ? "answer"
+                     : letter.hasEffectId()    ? "effect"
+                     : letter.getNumber() == 0 ? "timer"
+                                               : "message";
+  return fmt::format(
+      R"({{"id":{},"kind":"{}","from":{},"to":{},"type":{},"body":{},"failure":{},"failed_ms":{},"crashed":{}}})",
+      to_json(id), kind, to_json(entities::describe(letter.getSender())),
+      to_json(entities::describe(to)),
+      to_json(handler ? handler->name() : fmt::format("@{:#x}", letter.getType())), body,
+      to_json(letter.getFailure().cStr()), letter.getFailedMillis(),
+      letter.getFailure().cStr() == entities::crashed_twice_text);
+}
+
+std::optional<http_response> failure_of(const call_outcome& result) {
+  if (result.kind == outcome_kind::done) return std::nullopt;
+  return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
+                                               : unknown_response(result.text);
+}
+
+/// Returns the part of a dead letter's id after the partition. All partitions list their dead
+/// letters in this order, so one such value is the cursor of the whole service.
+std::string_view position_of(capnp::Text::Reader id) {
+  const std::string_view text = id.cStr();
+  return text.substr(text.find('-') + 1);
+}
+
+http_response dead_letter_list(const entities::entity_host& host,
+                               const std::vector<call_outcome>& partitions) {
+  // The page ends at the lowest position at which a partition has stopped.
+  std::optional<std::string> cursor;
+  for (const auto& each : partitions) {
+    if (auto failed = failure_of(each)) return *failed;
+    const entities::outbox_reply listed{each.reply};
+    if (!listed->hasResumeAfter()) continue;
+    if (const auto end = position_of(listed->getResumeAfter()); !cursor || end < *cursor)
+      cursor = end;
+  }
+  std::uint64_t total = 0;
+  std::vector<std::string> letters;
+  for (const auto& each : partitions) {
+    const entities::outbox_reply listed{each.reply};
+    total += listed->getTotal();
+    const auto ids = listed->getIds();
+    for (unsigned i = 0; i < ids.size() && (!cursor || position_of(ids[i]) <= *cursor); ++i)
+      letters.push_back(
+          dead_letter_json(host, ids[i], *entities::stored_message{listed->getRecords()[i]}));
+  }
+  return {200,
+          fmt::format(R"({{"total":{},"dead_letters":[{}]{}}})", total, fmt::join(letters, ","),
+                      cursor ? ",\"cursor\":" + to_json(*cursor) : "")};
+}
+
+template <class Fill>
+execute_request outbox_request(std::uint32_t partition, Fill fill,
+                               std::function<void(call_outcome)> callback) {
+  auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
+  auto request = body->initRoot<message::OutboxRequest>();
+  request.setPartition(partition);
+  fill(request);
+  return {capnp::typeId<message::OutboxRequest>(),
+          std::move(body),
+          std::move(callback),
+          {.read_only = request.isListDeadLetters()}};
+}
+
+execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
+                            const http_request& listing, const http_reply& reply) {
+  const auto given = listing.query.find("cursor");
+  const auto cursor = given == listing.query.end() ? std::string{} : given->second;
+  execute_batch batch;
+  const auto outcomes = std::make_shared<std::vector<call_outcome>>();
+  for (std::uint32_t i = 0; i < owner.partitions; ++i)
+    batch.requests.push_back(outbox_request(
+        i, [&](auto request) { request.setListDeadLetters(fmt::format("{}-{}", i, cursor)); },
+        [node, reply, outcomes, count = owner.partitions](call_outcome result) {
+          outcomes->push_back(std::move(result));
+          if (outcomes->size() == count)
+            reply.run_on_worker([node, reply, outcomes] {
+              reply.send(dead_letter_list(*node->entity_host, *outcomes));
+            });
+        }));
+  return batch;
+}
+
+}  // namespace
+
+result<entity_target> resolve_entity(const service& owner, std::string_view rest,
+                                     const http_request& request) {
+  const auto name = take_segment(rest);
+  const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
+  if (entity == owner.receivers().end() || entity->kind != detail::receiver_kind::entity)
+    return failure{errc::not_found,
+                   "service " + owner.name() + " has no entity type " + name +
+                       list_choices(owner.receivers(), [](const auto& each) {
+                         return each.kind == detail::receiver_kind::entity ? each.name : "";
+                       })};
+  entity_target target{&*entity, std::string{rest}};
+  const auto slash = last_separator(rest, request);
+  if (request.method == "POST") {
+    if (slash == std::string_view::npos)
+      return failure{errc::not_found,
+                     "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
+    target.key = rest.substr(0, slash);
+    target.handler = entity->find_public(rest.substr(slash + 1));
+    if (target.handler == nullptr)
+      return failure{errc::not_found, name + " has no public request " +
+                                          std::string{rest.substr(slash + 1)} +
+                                          list_choices(entity->handlers, [](const auto& each) {
+                                            return each.is_public ? each.name() : "";
+                                          })};
+  } else if (!entity->public_state) {
+    return failure{errc::not_found, "the state of " + name +
+                                        " is private; to publish it, declare `static constexpr "
+                                        "bool public_state = true;` in its class"};
+  }
+  const auto last_segment = rest.substr(slash + 1);
+  if (request.method == "GET" && last_segment.size() < rest.size() &&
+      entity->find_public(last_segment) != nullptr)
+    return failure{
+        errc::invalid_input,
+        "send the request " + std::string{last_segment} +
+            " with POST; to read an entity whose key ends like this, write the slash as %2F"};
+  if (const auto key = request.query.find("key"); key != request.query.end())
+    target.key = key->second;
+  try {
+    detail::check_entity_key(target.key);
+  } catch (const rejected& e) {
+    return failure{errc::invalid_input, e.what()};
+  }
+  return target;
+}
+
+void stream_entity(const node_context& node, const std::string& service,
+                   const entity_target& target, const http_access& access,
+                   const http_reply& reply) {
+  const auto hub = node.registry->find(watch_hub_key());
+  if (!hub)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  const auto stream = std::make_shared<event_stream>(target, access, reply);
+  const auto on_state =
+      [has_ended = stream->ended_flag(), registry = node.registry,
+       resume = resume_watch{service, target.entity->name, target.key}](http_stream_state state) {
+        if (state == http_stream_state::closed) *has_ended = true;
+        if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
+      };
+  // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
+  // keeps nginx from holding events back.
+  const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+  if (reply.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
+    post(hub, start_watch{service, target.entity->name, target.key, stream});
+}
+
+std::string describe_services(const node_context& node, const std::vector<service>& services,
+                              const std::vector<service_config>& configs) {
+  std::vector<std::string> described;
+  for (const auto& each : services) {
+    std::vector<std::string> requests;
+    std::vector<std::string> entity_types;
+    for (const auto& request : each.requests())
+      if (!request.is_internal)
+        requests.push_back(to_json(request.request.getShortDisplayName().cStr()));
+    for (const auto& receiver : each.receivers())
+      if (receiver.kind == detail::receiver_kind::entity)
+        entity_types.push_back(entity_json(receiver));
+    const auto config = std::ranges::find(configs, each.name(), &service_config::name);
+    const auto pattern = config == configs.end() ? replication_pattern::none : config->replication;
+    described.push_back(fmt::format(
+        R"({{"name":{},"replication":"{}","requests":[{}],"entities":[{}]}})", to_json(each.name()),
+        traits_of(pattern).name, fmt::join(requests, ","), fmt::join(entity_types, ",")));
+  }
+  std::vector<std::string> nodes;
+  for (const auto& each : node.nodes())
+    if (const auto settings = contact_of(each); settings.admin.port != 0)
+      nodes.push_back(fmt::format(
+          R"({{"identity":{},"admin":{},"certificate_name":{}}})",
+          to_json(node.cluster + "/" + each.name), to_json(to_string(admin_endpoint(settings))),
+          to_json(each.certificate_name.empty() ? node_certificate_name(node.cluster, each.name)
+                                                : each.certificate_name)));
+  return fmt::format(R"({{"services":[{}],"nodes":[{}]}})", fmt::join(described, ","),
+                     fmt::join(nodes, ","));
+}
+
+void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
+                         const http_reply& reply) {
+  const auto name = take_segment(rest);
+  const auto* owner = node->entity_host ? node->entity_host->find_service(name) : nullptr;
+  if (owner == nullptr || !owner->has_entities())
+    return reply.send(error_response(404, "there is no service " + name + " with entities"));
+  const auto gateway = node->registry->find(gateway_key(name));
+  if (!gateway)
+    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  reply.set_fallback(node->timing.request_timeout + event_loop_grace,
+                     unknown_response("the node stopped or did not respond in time"));
+  if (request.method == "GET" && rest.empty())
+    return post(gateway, list_requests(node, *owner, request, reply));
+
+  const auto id = take_segment(rest);
+  if (request.method != "POST" || (rest != "replay" && rest != "discard"))
+    return reply.send(error_response(404,
+                                     "the paths are GET /api/v1/dead-letters/SERVICE and POST "
+                                     "/api/v1/dead-letters/SERVICE/ID/replay or discard"));
+  const auto partition = entities::partition_of_dead_letter(id);
+  if (!partition || *partition >= owner->partitions)
+    return reply.send(
+        error_response(404, "service " + name + " has no dead letter " + quote_key(id)));
+  post(gateway, execute_batch{{outbox_request(
+                    *partition,
+                    [&](auto step) {
+                      rest == "replay" ? step.setReplayDeadLetter(id)
+                                       : step.setDiscardDeadLetter(id);
+                    },
+                    [reply](const call_outcome& result) {
+                      reply.send(failure_of(result).value_or(http_response{200, "{}"}));
+                    })}});
+}
+
+}  // namespace understudy

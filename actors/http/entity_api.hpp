@@ -1,0 +1,44 @@
+#pragma once
+/// The parts of the HTTP API that concern entities: addresses, watches as server-sent events, the
+/// description of the program, and dead letters. docs/entities.md lists the paths.
+
+#include <understudy/config.hpp>
+#include <understudy/service.hpp>
+
+#include "actors/http/http_access.hpp"
+#include "runtime/net/http/http_server.hpp"
+
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// The entity that an HTTP request addresses.
+struct entity_target {
+  const detail::receiver_info* entity = nullptr;
+  std::string key;
+  const detail::handler_info* handler = nullptr;  ///< Null for a read or a watch.
+};
+
+/// Resolves `rest`, the path after SERVICE/, which is ENTITY/KEY/REQUEST for POST and ENTITY/KEY
+/// for GET. Fails with not_found for an unknown or private name, and with invalid_input for a bad
+/// key.
+result<entity_target> resolve_entity(const service& owner, std::string_view rest,
+                                     const http_request& request);
+
+/// Responds with the states of an entity as server-sent events, until the client disconnects or
+/// loses the right to read the entity.
+void stream_entity(const node_context& node, const std::string& service,
+                   const entity_target& target, const http_access& access, const http_reply& reply);
+
+/// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public
+/// requests and its entity types.
+std::string describe_services(const node_context& node, const std::vector<service>& services,
+                              const std::vector<service_config>& configs);
+
+/// Handles a request whose path continues with `rest` after /api/v1/dead-letters/: GET SERVICE with
+/// the optional query parameter `cursor`, or POST SERVICE/ID/replay or SERVICE/ID/discard.
+void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
+                         const http_reply& reply);
+
+}  // namespace understudy

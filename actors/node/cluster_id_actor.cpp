@@ -1,0 +1,107 @@
+#include "actors/node/cluster_id_actor.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "runtime/cluster/node_discovered.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <set>
+
+#include "messages/link.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+actor_key cluster_id_actor_key() {
+  return actor_key_of("cluster id");
+}
+
+class cluster_id_actor final : public node_actor {
+ public:
+  using node_actor::node_actor;
+
+ protected:
+  caf::behavior make_behavior() override {
+    register_as(cluster_id_actor_key());
+    if (known_id().is_none()) query_peers();
+    // Store the id again, because the data directory may have been deleted since the node started.
+    else
+      persist(known_id());
+    return serve(dispatch_table{{
+        on<message::ClusterIdQuery>([this](auto query, const understudy::sender& from) {
+          (void)send_frame<message::ClusterIdReply>(from.reply_address(), {}, [&](auto reply) {
+            reply.setRound(query.getRound());
+            reply.setId(known_id().value);
+          });
+        }),
+        on<message::ClusterIdReply>([this](auto reply, const understudy::sender& from) {
+          on_reply(from.node, {reply.getId()}, reply.getRound());
+        }),
+    }});
+  }
+
+ private:
+  cluster_id known_id() const { return node().identity->id(); }
+  std::size_t peer_count() const { return node().nodes().size() - 1; }
+  bool is_first_node() const { return node().nodes().front().id == node().id; }
+
+  void query_peers() {
+    if (!known_id().is_none()) return;
+    ++round_;
+    peers_without_id_.clear();
+    for (const auto& other : node().nodes())
+      if (other.id != node().id)
+        (void)send_frame<message::ClusterIdQuery>({other.id, key()}, {},
+                                                  [this](auto query) { query.setRound(round_); });
+    maybe_generate_id();
+    after(node().timing.heartbeat_timeout / 4, [this] { query_peers(); });
+  }
+
+  void on_reply(node_id from, cluster_id id, std::uint64_t round) {
+    if (!known_id().is_none()) return;
+    if (!id.is_none()) return persist(id);
+    if (round == round_ && node().has_node(from)) peers_without_id_.insert(from);
+    maybe_generate_id();
+  }
+
+  void maybe_generate_id() {
+    if (is_first_node() && peers_without_id_.size() == peer_count())
+      persist({node().ports.random->next() | 1});
+  }
+
+  /// Stores `id` on disk and only then publishes the id. Otherwise a crash could make this node
+  /// generate a second id after other nodes have adopted the first id.
+  void persist(cluster_id id) {
+    if (std::exchange(storing_, true)) return;
+    run_job(
+        lane::bulk,
+        [id, disk = node().ports.disk] {
+          return load_cluster_id(*disk) == id ? status{understudy::done{}}
+                                              : store_cluster_id(*disk, id);
+        },
+        [this, id](const status& stored) {
+          storing_ = false;  // After a failed write, the next query round or restart retries.
+          if (!stored) return;
+          node().identity->set_id(id);
+          node().ports.log->write(severity::info, "cluster_id", {{"id", format_cluster_id(id)}});
+          post(node().registry->find(links_key()), cluster_id_known{});
+        });
+  }
+
+  std::uint64_t round_ = 0;
+  /// The peers that replied in the current round that they have no cluster id.
+  std::set<node_id> peers_without_id_;
+  bool storing_ = false;
+};
+
+}  // namespace
+
+caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node) {
+  // Reload the id, because the data directory may have been replaced since the node started.
+  if (const auto id = load_cluster_id(*node->ports.disk); !id.is_none()) node->identity->set_id(id);
+  return system.spawn<cluster_id_actor>(node);
+}
+
+}  // namespace understudy

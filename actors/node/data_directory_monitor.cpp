@@ -1,0 +1,96 @@
+#include "actors/node/data_directory_monitor.hpp"
+
+#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
+#include "runtime/supervision/supervisor.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <chrono>
+#include <memory>
+#include <stdexcept>
+
+namespace understudy {
+
+namespace {
+
+constexpr duration check_interval = std::chrono::seconds{1};
+
+/// Tells the monitor that the node is no longer a member of its cluster.
+struct membership_ended {
+  std::string text;  ///< The explanation for the operator.
+};
+
+actor_key data_directory_monitor_key() {
+  return actor_key_of("data directory monitor");
+}
+
+class data_directory_monitor final : public node_actor {
+ public:
+  using node_actor::node_actor;
+
+ protected:
+  caf::behavior make_behavior() override {
+    register_as(data_directory_monitor_key());
+    schedule_check();
+    if (const auto successor = node().identity->successor(); !successor.empty())
+      stop_node(former_member_text(node().name, successor));
+    return serve({}, {[this](const membership_ended& ended) { stop_node(ended.text); }});
+  }
+
+ private:
+  /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
+  void stop_node(const std::string& text) {
+    run_job(
+        lane::bulk,
+        [text, disk = node().ports.disk] {
+          return set_recovery_mark(*disk, recovery_mark::former_member, text);
+        },
+        [this, text](const status&) { quit(permanent_failure(text)); });
+  }
+
+  void schedule_check() {
+    after(check_interval, [this] {
+      run_job(
+          lane::bulk, [disk = node().ports.disk] { return disk->is_in_place(); },
+          [this](bool in_place) { on_checked(in_place); });
+    });
+  }
+
+  void on_checked(bool in_place) {
+    if (in_place) return schedule_check();
+    node().ports.log->write(
+        severity::event,
+        "the data directory of " + node().name +
+            " was deleted or replaced while the node was running: the node gives up "
+            "leadership and restarts with the current contents of the directory");
+    fail("the data directory was deleted or replaced");
+  }
+};
+
+}  // namespace
+
+caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
+  auto& disk = *node->ports.disk;
+  if (!disk.is_in_place()) {
+    if (node->journal) node->journal->abandon_files();
+    if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
+      throw std::runtime_error{claimed.error().text};
+  }
+  if (auto usable = check_recovery_marks(disk); !usable)
+    throw std::runtime_error{usable.error().text};
+  return system.spawn<data_directory_monitor>(node);
+}
+
+void stop_as_former_member(const node_context& node, const std::string& successor) {
+  node.identity->set_successor(successor);
+  post(node.registry->find(data_directory_monitor_key()),
+       membership_ended{former_member_text(node.name, successor)});
+}
+
+void stop_as_removed_node(const node_context& node) {
+  post(node.registry->find(data_directory_monitor_key()),
+       membership_ended{removed_node_text(node.name)});
+}
+
+}  // namespace understudy

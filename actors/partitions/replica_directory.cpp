@@ -1,0 +1,99 @@
+#include "actors/partitions/replica_directory.hpp"
+
+#include "runtime/mutants.hpp"
+#include "runtime/storage/log/log_files.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::string_view since_prefix = "since-";
+constexpr const char* deletion_mark = "deleting";
+constexpr const char* loss_journal_name = "losses";
+
+status create_mark(disk& storage, const std::string& directory, const std::string& name) {
+  if (auto created = storage.open(directory + "/" + name, open_mode::create); !created)
+    return created.error();
+  return storage.sync_directory(directory);
+}
+
+/// Removes a file, or a directory with its contents. The caller syncs the parent directory.
+status remove_tree(disk& storage, const std::string& path) {
+  // Listing a file fails. If listing a directory fails, so does the removal of the directory.
+  if (const auto names = storage.list(path)) {
+    for (const auto& name : *names)
+      if (auto removed = remove_tree(storage, path + "/" + name); !removed) return removed;
+    if (auto synced = storage.sync_directory(path); !synced) return synced;
+  }
+  return storage.remove(path);
+}
+
+status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory) {
+  if (auto marked = create_mark(*storage, directory, deletion_mark); !marked) return marked;
+  // Fence the background jobs that the stopped replica has left behind.
+  for (const auto* name : {"/log", "/snapshots"})
+    (void)acquire_directory(storage, directory + name);
+  const auto names = storage->list(directory);
+  if (!names) return names.error();
+  for (const auto& name : *names)
+    if (name != deletion_mark && name != loss_journal_name)
+      if (auto removed = remove_tree(*storage, directory + "/" + name); !removed) return removed;
+  if (auto synced = storage->sync_directory(directory); !synced) return synced;
+  if (auto removed = storage->remove(directory + "/" + deletion_mark); !removed) return removed;
+  return storage->sync_directory(directory);
+}
+
+}  // namespace
+
+bool needs_deletion(const directory_state& state, const directory_target& target) {
+  if (state.is_deleting) return true;
+  if (!state.has_files || !target.may_delete) return false;
+  if (target.since != 0) return target.since > state.since && !mutant(bug::former_copy_reused);
+  return target.assignment_version > state.since || mutant(bug::copy_deleted_by_older_view);
+}
+
+bool is_up_to_date(const directory_state& state, const directory_target& target) {
+  return !needs_deletion(state, target) && state.since >= target.since;
+}
+
+result<directory_state> inspect_replica_directory(disk& storage, const std::string& directory) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  directory_state state;
+  for (const std::string_view name : *names) {
+    state.has_files |= name != loss_journal_name;
+    state.is_deleting |= name == deletion_mark;
+    if (name.starts_with(since_prefix))
+      state.since =
+          std::max(state.since, parse_hexadecimal(name.substr(since_prefix.size())).value_or(1));
+  }
+  return state;
+}
+
+result<directory_state> update_replica_directory(const std::shared_ptr<disk>& storage,
+                                                 const std::string& directory,
+                                                 const directory_target& target) {
+  auto state = inspect_replica_directory(*storage, directory);
+  if (!state) return state;
+  if (needs_deletion(*state, target)) {
+    if (auto deleted = delete_replica_files(storage, directory); !deleted) return deleted.error();
+    *state = {};
+  }
+  // Repeat the syncs even if the file exists, because an earlier attempt may have failed in a sync.
+  if (target.since > 1 && target.since >= state->since) {
+    auto marked = make_log_directory(*storage, directory);
+    if (marked)
+      marked =
+          create_mark(*storage, directory, fmt::format("{}{:016x}", since_prefix, target.since));
+    if (!marked) return marked.error();
+    *state = {.has_files = true, .since = target.since};
+  }
+  return state;
+}
+
+}  // namespace understudy

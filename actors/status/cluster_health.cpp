@@ -1,0 +1,379 @@
+#include "actors/status/cluster_health.hpp"
+
+#include "actors/active_passive/address_follows_leader.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+using layout_kind = service_layout::kind;
+/// The status of one replica.
+struct replica_report : message::ServiceStatus::Reader {
+  /// The members of the replica's group. A report may list the members only in its summary.
+  capnp::List<message::ServiceStatus::Member>::Reader members;
+};
+/// The reports about one partition, in the order of the nodes.
+using partition_reports = std::vector<std::optional<replica_report>>;
+
+/// A replica counts as lagging if the oldest entry that the replica lacks has this age.
+constexpr std::uint64_t lagging_ms = 5000;
+
+/// Returns the replicas that a request with the service's default levels needs.
+service_layout::quorum replicas_needed(const service_config& service) {
+  using reads = read_policy::kind;
+  using quorum = service_layout::quorum;
+  const auto writes =
+      service.acknowledge == acknowledgement::async ? quorum::one : quorum::majority;
+  // With leader-leader, `all` waits only for the reachable nodes, and reads are local.
+  if (service.replication == replication_pattern::leader_leader) return writes;
+  if (service.acknowledge == acknowledgement::all || service.reads.mode == reads::all)
+    return quorum::all;
+  const bool reads_locally = service.reads.mode == reads::local ||
+                             (service.reads.mode == reads::configured && writes == quorum::one);
+  return reads_locally ? writes : quorum::majority;
+}
+
+service_layout layout_of_service(const service_config& service) {
+  service_layout layout{.name = service.name, .partitions = service.partitions};
+  switch (service.replication) {
+    case replication_pattern::leader_follower: return layout;
+    case replication_pattern::none: layout.type = layout_kind::stateless; return layout;
+    case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
+    case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
+  }
+  layout.needs = replicas_needed(service);
+  return layout;
+}
+
+/// Returns true if `name` is a node of `layout` that is neither draining nor leaving.
+bool is_active_node(const cluster_layout& layout, const std::string& name) {
+  const auto* known = layout.view->find(node_id_of(name));
+  return known != nullptr ? known->membership == node_membership::active
+                          : std::ranges::count(layout.nodes, name) > 0;
+}
+
+std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
+                                       capnp::Text::Reader name) {
+  const auto it = std::ranges::find(nodes, std::string_view{name.cStr()}, &node_health::name);
+  if (it == nodes.end()) return std::nullopt;
+  return static_cast<std::size_t>(it - nodes.begin());
+}
+
+std::vector<node_health> assess_nodes(const cluster_layout& layout,
+                                      const std::vector<node_observation>& observations) {
+  std::vector<node_health> nodes;
+  const auto add = [&](const std::string& name) {
+    if (nodes.size() < assessed_nodes_max && !position_of(nodes, name)) nodes.push_back({name});
+  };
+  for (const auto& each : observations)
+    nodes.push_back(
+        {each.name, each.status ? node_presence::up : node_presence::unreachable, each.status});
+  for (const auto& name : layout.nodes) add(name);
+  for (const auto& each : observations) {
+    if (!each.status) continue;
+    for (auto other : each.status->getNodes()) {
+      // A node with an older view may still list a removed node.
+      if (!is_elastic(*layout.view) || each.status->getViewVersion() > layout.view->version)
+        add(other.getName());
+      const auto at = position_of(nodes, other.getName());
+      if (at && !nodes[*at].status && other.getState() == "alive")
+        nodes[*at].presence = *at < observations.size() ? node_presence::silent : node_presence::up;
+    }
+  }
+  return nodes;
+}
+
+/// Returns the reports about each partition of `service`.
+std::vector<partition_reports> reports_about(const service_layout& service,
+                                             const std::vector<node_health>& nodes) {
+  std::vector<partition_reports> reports(service.partitions, partition_reports(nodes.size()));
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!nodes[i].status) continue;
+    for (auto summary : nodes[i].status->getServices()) {
+      if (summary.getName() != service.name) continue;
+      if (service.partitions == 1) reports[0][i] = {summary, summary.getMembers()};
+      for (auto each : summary.getPerPartition())
+        if (each.getPartition() < service.partitions)
+          reports[each.getPartition()][i] = {each,
+                                             (each.hasMembers() ? each : summary).getMembers()};
+    }
+  }
+  return reports;
+}
+
+bool is_working_role(message::Role role) {
+  using message::Role;
+  constexpr Role working[] = {Role::LEADER,  Role::FOLLOWER, Role::CANDIDATE,
+                              Role::WITNESS, Role::REPLICA,  Role::REJECTING,
+                              Role::ACTIVE,  Role::PASSIVE,  Role::INELIGIBLE};
+  return std::ranges::count(working, role) > 0;
+}
+
+/// Applies the rules of one service's pattern to the reports about one partition.
+class partition_assessor {
+ public:
+  partition_assessor(const cluster_layout& layout, const service_layout& service,
+                     const std::vector<node_health>& nodes, const partition_reports& reports)
+      : layout_(layout),
+        service_(service),
+        nodes_(nodes),
+        reports_(reports),
+        is_voter_(nodes.size()) {
+    health_.replicas.resize(nodes.size());
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      if (reports[i]) health_.replicas[i].role = reports[i]->getRole();
+  }
+
+  partition_health assess(std::uint32_t partition) {
+    const auto* row = layout_.view->find_assignment(service_.name, partition);
+    const bool is_raft = service_.type == layout_kind::leader_follower;
+    if (is_raft || service_.has_holder()) health_.leader = find_leader();
+    if (!is_raft || !add_raft_members()) add_assigned_members(row);
+    if (row != nullptr) mark_moving_replicas(*row);
+    add_lag();
+    count_replicas();
+    health_.needed = service_.quorum_of(health_.voters);
+    // Without a quorum, a holder still serves until its lease expires.
+    if ((health_.serving < health_.needed && !service_.has_holder()) || !has_executor()) {
+      health_.level = health_level::unavailable;
+      health_.leader.reset();
+      health_.reason = first_reason();
+    }
+    return std::move(health_);
+  }
+
+ private:
+  bool is_reachable(std::size_t node) const {
+    return nodes_[node].presence != node_presence::unreachable;
+  }
+
+  /// Returns the leader or holder with the highest epoch. Another replica's word counts only for a
+  /// reachable node whose own role is unknown.
+  std::optional<std::size_t> find_leader() const {
+    std::optional<std::size_t> leader;
+    std::uint64_t leader_epoch = 0;
+    for (const auto& report : reports_) {
+      if (!report || report->getRole() == message::Role::PROXY) continue;
+      const auto named = position_of(nodes_, report->getLeader());
+      if (!named || !is_reachable(*named) || (leader && report->getEpoch() <= leader_epoch))
+        continue;
+      const auto role = health_.replicas[*named].role;
+      if (role != message::Role::LEADER && role != message::Role::ACTIVE &&
+          role != message::Role::UNKNOWN)
+        continue;
+      leader = named;
+      leader_epoch = report->getEpoch();
+    }
+    return leader;
+  }
+
+  /// Takes the members from the leader, or else from the replica with the longest log. Returns
+  /// false if no replica knows the members.
+  bool add_raft_members() {
+    std::optional<replica_report> source;
+    for (const auto& report : reports_)
+      if (report && report->getRole() != message::Role::PROXY && report->members.size() > 0 &&
+          (!source || report->getLastIndex() > source->getLastIndex()))
+        source = report;
+    if (health_.leader)
+      if (const auto& own = reports_[*health_.leader]; own && own->members.size() > 0) source = own;
+    if (!source) return false;
+    for (auto member : source->members) {
+      const bool votes = !member.getKind().startsWith("learner");
+      health_.voters += votes ? 1 : 0;
+      if (const auto at = position_of(nodes_, member.getName())) {
+        health_.replicas[*at].is_member = true;
+        is_voter_[*at] = votes;
+      }
+    }
+    return true;
+  }
+
+  /// Takes the members from `row`. Without an assignment, all active nodes are members.
+  void add_assigned_members(const assignment* row) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      const auto& name = nodes_[i].name;
+      if (row ? !row->has_replica(node_id_of(name)) : !is_active_node(layout_, name)) continue;
+      is_voter_[i] = health_.replicas[i].is_member = true;
+      ++health_.voters;
+    }
+  }
+
+  /// The reports are not simultaneous with the view. A node with a newer view may already take part
+  /// in the next move, and a node with an older view may not have started its new replica yet.
+  void mark_moving_replicas(const assignment& row) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto& replica = health_.replicas[i];
+      if (!replica.is_member && !row.is_moving() && row.retiring.empty()) continue;
+      const auto id = node_id_of(nodes_[i].name);
+      const auto version = nodes_[i].status ? nodes_[i].status->getViewVersion() : 0;
+      const bool is_settled = is_settled_replica(row, id);
+      const bool is_ahead =
+          version > layout_.view->version && (!is_settled || !is_working_role(replica.role));
+      const bool lags = version > 0 && version < row.since(id);
+      replica.is_moving =
+          (row.involves(id) && !is_settled) || (replica.is_member && (is_ahead || lags));
+    }
+  }
+
+  /// With several writers, each writer reports how far the other replicas lag behind the writer.
+  void add_lag() {
+    for (std::size_t i = 0; i < reports_.size(); ++i) {
+      if (!reports_[i] || (service_.type == layout_kind::leader_follower && health_.leader != i))
+        continue;
+      for (auto follower : reports_[i]->getReplicas()) {
+        const auto at = position_of(nodes_, follower.getNode());
+        if (!at) continue;
+        auto& replica = health_.replicas[*at];
+        replica.lag_entries = std::max(replica.lag_entries, follower.getLagEntries());
+        replica.is_behind |= follower.getLagMillis() >= lagging_ms;
+      }
+    }
+  }
+
+  void count_replicas() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto& replica = health_.replicas[i];
+      const bool works = is_working_role(replica.role);
+      replica.is_behind = replica.is_member && !replica.is_moving && nodes_[i].status &&
+                          (replica.is_behind || !works);
+      if (is_voter_[i] && is_reachable(i) &&
+          (works || replica.is_moving || replica.role == message::Role::UNKNOWN))
+        ++health_.serving;
+      if (replica.is_member && (replica.is_behind || !is_reachable(i)))
+        health_.level = health_level::degraded;
+    }
+  }
+
+  /// Returns true if some reachable node executes the partition's requests.
+  bool has_executor() const {
+    if (service_.type == layout_kind::leader_follower || service_.has_holder())
+      return health_.leader.has_value();
+    return std::ranges::any_of(reports_, [this](const auto& report) {
+      if (!report) return false;
+      const auto executor = position_of(nodes_, report->getLeader());
+      return report->getRole() == message::Role::ACTIVE || (executor && is_reachable(*executor));
+    });
+  }
+
+  std::string first_reason() const {
+    if (service_.has_holder()) return {};  // These reasons explain the last change of a role.
+    for (std::size_t i = 0; i < reports_.size(); ++i)
+      if (reports_[i] && health_.replicas[i].is_member && reports_[i]->getReason().size() > 0)
+        return reports_[i]->getReason();
+    return {};
+  }
+
+  const cluster_layout& layout_;
+  const service_layout& service_;
+  const std::vector<node_health>& nodes_;
+  const partition_reports& reports_;
+  std::vector<bool> is_voter_;
+  partition_health health_;
+};
+
+metadata_health assess_metadata(const cluster_view& view, const std::vector<node_health>& nodes) {
+  metadata_health health;
+  const auto* row = view.find_assignment(metadata_group_name, 0);
+  if (row == nullptr) return health;
+  health.replicas = row->replicas.size();
+  for (const auto& node : nodes) {
+    if (node.presence == node_presence::unreachable && row->has_replica(node_id_of(node.name)))
+      health.unreachable.push_back(node.name);
+    const auto at = node.status ? position_of(nodes, node.status->getController()) : std::nullopt;
+    if (!at || nodes[*at].presence == node_presence::unreachable) continue;
+    if (health.controller.empty() || nodes[*at].name == node.name)
+      health.controller = nodes[*at].name;
+  }
+  return health;
+}
+
+/// Marks the nodes that store no partition of a service, and are members nevertheless.
+void add_members_without_replicas(const cluster_layout& layout, std::vector<node_health>& nodes) {
+  // The command `members` decides the members of a Raft group without a replication factor.
+  const auto has_own_members = [&](const service_layout& each) {
+    const auto found = layout.view->placements.find(each.name);
+    return each.type == layout_kind::leader_follower &&
+           (found == layout.view->placements.end() || found->second.replication_factor == 0);
+  };
+  const bool uses_all_nodes =
+      layout.services.empty() || !std::ranges::all_of(layout.services, has_own_members);
+  const auto* row = layout.view->find_assignment(metadata_group_name, 0);
+  for (auto& node : nodes)
+    node.is_member |= (uses_all_nodes && is_active_node(layout, node.name)) ||
+                      (row != nullptr && row->has_replica(node_id_of(node.name)));
+}
+
+}  // namespace
+
+void cluster_layout::adopt(view_ptr next) {
+  if (next->nodes.empty()) return;
+  view = std::move(next);
+  nodes.clear();
+  for (const auto& each : view->nodes) nodes.push_back(each.name);
+}
+
+bool is_settled_replica(const assignment& row, node_id node) {
+  return row.has_replica(node) && std::ranges::count(row.joining, node) == 0;
+}
+
+bool is_elastic(const cluster_view& view) {
+  return view.placements.contains(metadata_group_name);
+}
+
+std::size_t count_moves(const cluster_view& view) {
+  std::size_t count = 0;
+  for (const auto& [name, group] : view.placements)
+    if (!view.is_dropped(name))
+      count +=
+          static_cast<std::size_t>(std::ranges::count_if(group.partitions, &assignment::is_moving));
+  return count;
+}
+
+cluster_layout layout_of(const cluster_config& config) {
+  cluster_layout layout;
+  for (const auto& each : config.nodes) layout.nodes.push_back(each.name);
+  std::ranges::sort(layout.nodes);
+  for (const auto& each : config.services) layout.services.push_back(layout_of_service(each));
+  for (const auto& each : config.singletons)
+    layout.services.push_back(
+        {.name = each.name, .type = layout_kind::singleton, .uses_lease = each.uses_lease});
+  for (const auto& each : config.services)
+    if (each.addresses)
+      layout.services.push_back({.name = leader_address_name(each.name),
+                                 .type = layout_kind::address,
+                                 .uses_lease = each.addresses->uses_lease});
+  return layout;
+}
+
+const char* name_of(health_level level) {
+  constexpr const char* names[] = {"healthy", "degraded", "unavailable"};
+  return names[static_cast<std::size_t>(level)];
+}
+
+const char* name_of(node_presence presence) {
+  constexpr const char* names[] = {"up", "silent", "unreachable"};
+  return names[static_cast<std::size_t>(presence)];
+}
+
+cluster_health assess_cluster(const cluster_layout& layout,
+                              const std::vector<node_observation>& observations) {
+  cluster_health health{assess_nodes(layout, observations)};
+  for (const auto& service : layout.services) {
+    auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
+    const auto reports = reports_about(service, health.nodes);
+    for (std::uint32_t i = 0; i < service.partitions; ++i) {
+      partitions.push_back(partition_assessor{layout, service, health.nodes, reports[i]}.assess(i));
+      for (std::size_t node = 0; node < health.nodes.size(); ++node)
+        health.nodes[node].is_member |= partitions.back().replicas[node].is_member;
+    }
+  }
+  add_members_without_replicas(layout, health.nodes);
+  health.metadata = assess_metadata(*layout.view, health.nodes);
+  health.moves = count_moves(*layout.view);
+  return health;
+}
+
+}  // namespace understudy

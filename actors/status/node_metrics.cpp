@@ -1,0 +1,146 @@
+#include "actors/status/node_metrics.hpp"
+
+#include <understudy/version.hpp>
+
+#include "actors/client/gateway.hpp"
+#include "actors/status/cluster_health.hpp"
+#include "actors/status/node_status.hpp"
+#include "actors/status/readiness.hpp"
+#include "actors/status/resource_status.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/service/receiver_info.hpp"
+#include "runtime/live/process_metrics.hpp"
+#include "runtime/telemetry/telemetry.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::chrono::milliseconds scrape_view_timeout{1000};
+
+void name_request_types(telemetry& recorder, const service& definition) {
+  const auto& name = definition.name();
+  (void)recorder.series(name);
+  for (const auto& each : definition.requests())
+    if (!each.is_internal)
+      recorder.name_type(name, each.id, each.request.getShortDisplayName().cStr());
+  for (const auto& entity : definition.receivers()) {
+    if (entity.kind != detail::receiver_kind::entity) continue;
+    recorder.name_type(name, entity_call_type(entity.name, 0), entity.name + ".read");
+    for (const auto& each : entity.handlers)
+      if (!each.is_answer)
+        recorder.name_type(name, entity_call_type(entity.name, each.type()),
+                           entity.name + "." + each.name());
+  }
+}
+
+/// Adds the lag of each peer behind the local replicas: the maximum in seconds and the sum in
+/// entries over all partitions. Only leaders and multi-writer replicas know the lag of their peers.
+void add_replication_lag(metrics& registry, const std::string& local_node,
+                         const std::string& service_name, const service_view& replicas) {
+  std::map<std::string, std::pair<std::uint64_t, std::uint64_t>> lag_by_peer;
+  for (const auto& [partition, status_frame] : replicas) {
+    opened_frame opened{status_frame};
+    for (const auto each : opened.body<message::ServiceStatus>().getReplicas()) {
+      auto& [millis, entries] = lag_by_peer[each.getNode().cStr()];
+      millis = std::max(millis, each.getLagMillis());
+      entries += each.getLagEntries();
+    }
+  }
+  lag_by_peer.erase(local_node);
+  for (const auto& [peer_name, lag] : lag_by_peer) {
+    const metrics::labels labels{{"service", service_name}, {"peer", peer_name}};
+    registry
+        .make_gauge("understudy_replication_lag_seconds",
+                    "Age of the oldest entry of this node that the peer lacks", labels)
+        .set(static_cast<double>(lag.first) / 1000);
+    registry
+        .make_gauge("understudy_replication_lag_entries",
+                    "Entries of this node that the peer lacks", labels)
+        .set(static_cast<double>(lag.second));
+  }
+}
+
+/// Adds the metrics about the cluster view and the metadata group.
+void add_view_metrics(metrics& registry, const std::string& local_node, const node_view& view) {
+  const auto& cluster = *view.cluster;
+  if (!is_elastic(cluster)) return;
+  const auto set = [&](const char* name, const char* help, std::uint64_t value,
+                       const metrics::labels& labels = {}) {
+    registry.make_gauge(name, help, labels).set(static_cast<double>(value));
+  };
+  std::uint64_t oldest_step = 0;
+  for (const auto& [name, group] : cluster.placements) {
+    if (cluster.is_dropped(name)) continue;
+    std::uint64_t stored = 0;
+    for (const auto& row : group.partitions) {
+      stored += row.involves(view.node) ? 1 : 0;
+      if (row.is_moving() && (oldest_step == 0 || row.version < oldest_step))
+        oldest_step = row.version;
+    }
+    if (group.kind != group_kind::lease && name != metadata_group_name)
+      set("understudy_replicas", "Partitions of the service that this node stores", stored,
+          {{"service", name}});
+  }
+  set("understudy_view_version", "Version of this node's cluster view within its generation",
+      version_in_generation(cluster.version));
+  set("understudy_moves_in_progress", "Moves in progress in the whole cluster",
+      count_moves(cluster));
+  set("understudy_oldest_move_version",
+      "View version at which the oldest unfinished step of a move began, or 0",
+      version_in_generation(oldest_step));
+  set("understudy_metadata_leader", "1 while this node leads the metadata group, else 0",
+      controller_of(view) == local_node ? 1 : 0);
+}
+
+http_response metrics_response(std::string text, const std::string& local_node,
+                               const std::vector<reported_service>& services,
+                               const node_view& view) {
+  metrics registry;
+  for (const auto& each : services)
+    registry
+        .make_gauge("understudy_service_ready", "1 while this node can serve the service",
+                    {{"service", each.name}})
+        .set(node_unready_reason(view, {each}).empty() ? 1 : 0);
+  for (const auto& [name, replicas] : view.services)
+    add_replication_lag(registry, local_node, name, replicas);
+  add_view_metrics(registry, local_node, view);
+  return {200, std::move(text) + registry.text(), "text/plain; version=0.0.4; charset=utf-8"};
+}
+
+}  // namespace
+
+void describe_program(const node_context& node, const std::string& name,
+                      const std::string& application_version,
+                      const std::vector<service>& services) {
+  if (!node.telemetry) return;
+  node.metrics
+      ->make_gauge("understudy_build_info", "Always 1. The labels describe the node's program",
+                   {{"node", node.name},
+                    {"version", std::string{version_string}},
+                    {"application", name},
+                    {"application_version", application_version}})
+      .set(1);
+  for (const auto& each : services) name_request_types(*node.telemetry, each);
+}
+
+void send_metrics(const node_context& node, const std::vector<reported_service>& services,
+                  const http_reply& reply) {
+  update_resource_metrics(node);
+  metrics process;
+  add_process_metrics(process);
+  const auto respond = [text = node.metrics->text() + process.text(), name = node.name,
+                        services](const node_view& view) {
+    return metrics_response(text, name, services, view);
+  };
+  const auto admin = node.registry->find(admin_key());
+  if (!admin) return reply.send(respond({}));
+  reply.set_fallback(scrape_view_timeout, respond({}));
+  post(admin, node_view_query{[reply, respond](const std::shared_ptr<const node_view>& view) {
+         reply.run_on_worker([reply, respond, view] { reply.send(respond(*view)); });
+       }});
+}
+
+}  // namespace understudy

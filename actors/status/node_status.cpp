@@ -1,0 +1,173 @@
+#include "actors/status/node_status.hpp"
+
+#include "actors/http/admin_api.hpp"
+#include "actors/node/entity_setup.hpp"
+#include "actors/status/cluster_health.hpp"
+#include "actors/status/partition_status.hpp"
+#include "actors/status/resource_status.hpp"
+#include "runtime/json/json.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/cluster/user_directory.hpp"
+
+#include <capnp/message.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace understudy {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+std::string dial_error_of(const node_context& node, node_id other) {
+  return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
+}
+
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, const peer& subject,
+               const node_context& context) {
+  const bool self = subject.id == context.id;
+  out.setName(subject.name);
+  out.setState(self ? "alive" : "unknown");
+  out.setLastContactMillis(self ? 0 : -1);
+  if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
+    out.setForeign(reason);
+  if (const auto error = dial_error_of(context, subject.id); !error.empty())
+    out.setDialError(error);
+  for (const auto& peer_status : view.peers) {
+    if (peer_status.node != subject.id) continue;
+    out.setState(to_string(peer_status.state));
+    if (!peer_status.last_contact) continue;
+    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
+    out.setLastContactMillis(age.count());
+  }
+}
+
+std::vector<peer> configured_and_added_nodes(const node_context& node, const node_view& view) {
+  auto peers = node.nodes();
+  if (is_elastic(*view.cluster)) return peers;
+  for (const auto& peer_status : view.peers)
+    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
+  return peers;
+}
+
+void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
+  const auto now = node.ports.clock->wall_ms() / 1000;
+  const auto expires_at = node.certificates->current()->validity().not_after;
+  out.setExpires(utc_text(expires_at));
+  out.setSecondsLeft(expires_at - now);
+  auto warning = node.certificates->expiry_warning(now);
+  if (const auto error = node.certificates->reload_error(); !error.empty())
+    warning += (warning.empty() ? "" : "; ") + ("the previous files stay in use: " + error);
+  out.setWarning(warning);
+}
+
+bool has_other_users(const user_directory& users, const cluster_view& view) {
+  const auto own = users.own_file().text;
+  return !own.empty() && !view.users.text.empty() && own != view.users.text;
+}
+
+void fill_services(message::NodeStatus::Builder out, const node_view& view,
+                   const std::vector<reported_service>& services, const std::string& node,
+                   bool per_partition) {
+  auto list = out.initServices(static_cast<unsigned>(services.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& service = services[i];
+    if (service.partitions > 1) {
+      fill_partitioned(list[i], service, view, node, per_partition);
+      continue;
+    }
+    const bool is_stored = stores_partition(view, service.name, 0);
+    if (const auto it = view.services.find(service.name); it == view.services.end()) {
+      list[i].setName(service.name);
+      list[i].setRole(is_stored ? message::Role::UNKNOWN : message::Role::PROXY);
+    } else {
+      opened_frame opened{it->second.begin()->second};
+      list.setWithCaveats(i, opened.body<message::ServiceStatus>());
+    }
+    list[i].setStoredPartitions(is_stored ? 1 : 0);
+    fill_defaults(list[i]);
+  }
+}
+
+}  // namespace
+
+void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
+                      const node_view& view, const std::vector<reported_service>& services,
+                      bool per_partition) {
+  status.setNode(node.name);
+  status.setCluster(node.cluster);
+  status.setVersion(std::string{version()});
+  if (const auto id = node.identity->id(); !id.is_none())
+    status.setClusterId(format_cluster_id(id));
+  status.setUptimeMillis(
+      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  status.setViewVersion(view.cluster->version);
+  if (const auto controller = controller_of(view); !controller.empty())
+    status.setController(controller);
+  const auto peers = configured_and_added_nodes(node, view);
+  auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
+  for (unsigned i = 0; i < nodes.size(); ++i) {
+    fill_peer(nodes[i], view, peers[i], node);
+    nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
+  }
+  fill_services(status, view, services, node.name, per_partition);
+  if (node.certificates) fill_certificate(status.initCertificate(), node);
+  if (node.users && has_other_users(*node.users, *view.cluster))
+    status.setOtherUsersFrom(view.cluster->users.publisher);
+  status.setSettingsOutdated(!node.received_settings.empty() &&
+                             node.received_settings != view.cluster->settings);
+  add_entity_status(node, status);
+  add_resource_status(node, status);
+}
+
+std::string node_status_json(const node_context& node, const node_view& view,
+                             const std::vector<reported_service>& services, bool per_partition,
+                             const status_extension& extension) {
+  capnp::MallocMessageBuilder arena;
+  auto status = arena.initRoot<message::NodeStatus>();
+  fill_node_status(status, node, view, services, per_partition);
+  if (extension) extension(node, status);
+  return to_json(status.asReader());
+}
+
+std::string controller_of(const node_view& view) {
+  if (!view.metadata) return {};
+  opened_frame opened{*view.metadata};
+  const auto status = opened.body<message::ServiceStatus>();
+  return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
+}
+
+std::string dial_errors_text(const node_context& node, const node_view& view) {
+  std::string text;
+  for (const auto& each : configured_and_added_nodes(node, view))
+    if (const auto error = dial_error_of(node, each.id); !error.empty())
+      text += "; cannot reach " + each.name + " at " + error;
+  return text;
+}
+
+std::string services_with_full_disk(const node_view& view) {
+  std::string names;
+  for (const auto& [service, statuses] : view.services) {
+    const bool full = std::ranges::any_of(statuses, [](const auto& each) {
+      opened_frame opened{each.second};
+      const auto status = opened.body<message::ServiceStatus>();
+      return status.getDiskFull() || status.getPeerDisksFull();
+    });
+    if (full) names += (names.empty() ? "" : ", ") + service;
+  }
+  return names;
+}
+
+bool has_member(const node_view& view, const std::string& service, std::string_view name) {
+  const auto it = view.services.find(service);
+  if (it == view.services.end()) return false;
+  for (const auto& [partition, status_frame] : it->second) {
+    opened_frame opened{status_frame};
+    for (auto group_member : opened.body<message::ServiceStatus>().getMembers())
+      if (group_member.getName().cStr() == name) return true;
+  }
+  return false;
+}
+
+}  // namespace understudy

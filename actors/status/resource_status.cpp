@@ -1,0 +1,92 @@
+#include "actors/status/resource_status.hpp"
+
+#include "runtime/json/json.hpp"
+#include "runtime/net/descriptor_budget.hpp"
+#include "runtime/node/memory_limit.hpp"
+
+#include <fmt/format.h>
+
+#include <optional>
+#include <sys/statvfs.h>
+#include <vector>
+
+namespace understudy {
+
+namespace {
+
+struct resource_usage {
+  std::uint64_t used = 0;
+  std::uint64_t limit = 0;
+};
+
+/// Returns the bytes of the data directory's file system, or nullopt for a simulated disk. As in
+/// `df`, the limit excludes the blocks that are reserved for root.
+std::optional<resource_usage> file_system_usage(const node_context& node) {
+  const auto path = node.ports.disk ? node.ports.disk->real_path(".") : "";
+  struct statvfs about {};
+  if (path.empty() || ::statvfs(path.c_str(), &about) != 0) return std::nullopt;
+  const std::uint64_t used_blocks = about.f_blocks - about.f_bfree;
+  return resource_usage{used_blocks * about.f_frsize,
+                        (used_blocks + about.f_bavail) * about.f_frsize};
+}
+
+void fill_usage(message::NodeStatus::Usage::Builder out, resource_usage usage, bool exhausted) {
+  out.setUsed(usage.used);
+  out.setLimit(usage.limit);
+  out.setExhausted(exhausted);
+}
+
+}  // namespace
+
+void add_resource_status(const node_context& node, message::NodeStatus::Builder status) {
+  if (node.memory) {
+    const auto memory = node.memory->status();
+    fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);
+  }
+  const auto disk = file_system_usage(node);
+  if (!disk) return;
+  bool is_disk_full = false;
+  for (const auto service : status.asReader().getServices()) is_disk_full |= service.getDiskFull();
+  fill_usage(status.initDisk(), *disk, is_disk_full);
+  const resource_usage descriptors{open_descriptor_count(), descriptor_limit()};
+  fill_usage(status.initDescriptors(), descriptors, descriptors.used >= descriptors.limit);
+}
+
+void update_resource_metrics(const node_context& node) {
+  const auto set = [&](const char* metric, const char* help, std::uint64_t value) {
+    node.metrics->make_gauge(metric, help).set(static_cast<double>(value));
+  };
+  if (node.memory) {
+    const auto memory = node.memory->status();
+    set("understudy_memory_used_bytes", "Resident memory, without the memory of deleted records",
+        memory.sample.used);
+    set("understudy_memory_limit_bytes", "Memory limit of the node", memory.sample.limit);
+    set("understudy_memory_exhausted", "1 while the node has no memory for more data, else 0",
+        memory.exhausted ? 1 : 0);
+  }
+  if (const auto disk = file_system_usage(node)) {
+    set("understudy_disk_used_bytes", "Used space in the file system of the data directory",
+        disk->used);
+    set("understudy_disk_limit_bytes", "Usable size of the file system of the data directory",
+        disk->limit);
+  }
+}
+
+std::string ready_body(const node_context& node, const std::string& full_services,
+                       bool lacks_metadata_majority) {
+  std::vector<std::string> warnings;
+  if (!full_services.empty()) warnings.push_back("disk full: " + full_services);
+  const auto memory = node.memory ? node.memory->status() : memory_status{};
+  if (memory.exhausted)
+    warnings.push_back("memory limit reached: " + mebibytes_text(memory.sample.used) + " of " +
+                       mebibytes_text(memory.sample.limit) + " used");
+  if (!memory.exhausted_peers.empty())
+    warnings.push_back("memory limit reached on " + memory.exhausted_peers);
+  if (lacks_metadata_majority)
+    warnings.emplace_back("the metadata group has no majority: joins and moves wait");
+  if (warnings.empty()) return R"({"status":"ready"})";
+  return R"({"status":"ready","warning":)" + to_json(fmt::format("{}", fmt::join(warnings, "; "))) +
+         "}";
+}
+
+}  // namespace understudy

@@ -1,0 +1,294 @@
+#include "actors/status/verdict.hpp"
+
+#include "runtime/node/wall_clocks.hpp"
+#include "runtime/service/import_records.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t findings_max = 20;
+constexpr std::size_t finding_bytes_max = 500;
+constexpr std::uint64_t first_election_ms_max = 5000;
+
+/// Returns the names of the nodes at whose position `selects` returns true.
+template <class Predicate>
+std::vector<std::string> names_where(const cluster_health& health, Predicate selects) {
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < health.nodes.size(); ++i)
+    if (selects(i)) names.push_back(health.nodes[i].name);
+  return names;
+}
+
+std::string unreachable_text(const std::vector<std::string>& names) {
+  return fmt::format(
+      fmt::runtime(names.size() == 1 ? "node {} is unreachable" : "nodes {} are unreachable"),
+      join_names(names));
+}
+
+/// Returns the advice to bring back `count` of the nodes `names`.
+std::string start_text(const std::vector<std::string>& names, std::size_t count) {
+  const auto which = count >= names.size() ? join_names(names)
+                     : count == 1          ? join_names(names, "or")
+                                           : fmt::format("{} of {}", count, join_names(names));
+  return "start " + which + ", or repair the network";
+}
+
+/// Returns the advice for the unreachable nodes `names` in case they do not return.
+std::string replacement_text(const cluster_health& health, const std::vector<std::string>& names) {
+  if (health.metadata.replicas == 0) return {};
+  return fmt::format(
+      "; if {} is lost for good, add a node with run --join, and run nodes remove {}",
+      names.size() == 1 ? names.front() : "a node", names.size() == 1 ? names.front() : "NAME");
+}
+
+/// Explains why `partition` is unavailable. `subject` is the start of a sentence, such as "kv has".
+finding explain_outage(const cluster_health& health, const service_layout& service,
+                       const partition_health& partition, const std::string& subject) {
+  constexpr auto level = health_level::unavailable;
+  constexpr auto wait = "wait a few seconds; if nothing changes, read the events of the nodes";
+  const auto missing = names_where(health, [&](std::size_t i) {
+    return partition.replicas[i].is_member &&
+           health.nodes[i].presence == node_presence::unreachable;
+  });
+  const bool is_raft = service.type == service_layout::kind::leader_follower;
+  if (service.has_holder()) {
+    const auto reason = service.type == service_layout::kind::singleton
+                            ? "no node runs the singleton " + service.name
+                            : "no node holds the virtual addresses of " + service.name;
+    if (partition.voters >= partition.needed + missing.size()) return {level, reason, wait};
+    return {level, reason + ", because " + unreachable_text(missing),
+            start_text(missing, partition.needed + missing.size() - partition.voters)};
+  }
+  if (partition.voters < partition.needed + missing.size() && partition.serving < partition.needed)
+    return {level,
+            fmt::format("{} no quorum, because {} ({} of {} are needed)", subject,
+                        unreachable_text(missing), partition.needed, partition.voters),
+            start_text(missing, partition.needed - partition.serving) +
+                (is_raft ? "; if a majority is lost for good, use the command recover" : "")};
+  const auto reason = subject + (is_raft ? " no leader" : " too few working replicas");
+  if (partition.reason.empty()) return {level, reason, wait};
+  return {
+      level,
+      partition.reason.starts_with(reason) ? partition.reason : reason + ": " + partition.reason,
+      missing.empty() ? wait : start_text(missing, missing.size())};
+}
+
+void add_outages(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& service : health.services) {
+    const auto& all = service.partitions;
+    const auto count = std::ranges::count(all, health_level::unavailable, &partition_health::level);
+    if (count == 0) continue;
+    // A lost quorum needs the operator, so that cause takes precedence over a running election.
+    const auto worst = std::ranges::max_element(all, {}, [](const partition_health& each) {
+      return std::pair{each.level, each.serving < each.needed};
+    });
+    const auto subject = count == std::ssize(all)
+                             ? service.layout->name + " has"
+                             : fmt::format("{} of {} partitions of {} {}", count, all.size(),
+                                           service.layout->name, count == 1 ? "has" : "have");
+    found.push_back(explain_outage(health, *service.layout, *worst, subject));
+  }
+}
+
+void add_unfinished_restore(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    for (auto service : node.status->getServices())
+      if (service.getReason() == unfinished_restore_reason)
+        return found.push_back(
+            {health_level::unavailable,
+             fmt::format("{} rejects all requests, because a restore has not finished",
+                         service.getName().cStr()),
+             "wait for the command restore, or run it again if it was interrupted"});
+  }
+}
+
+void add_unreachable_nodes(const cluster_health& health, std::vector<finding>& found) {
+  const auto missing = names_where(health, [&](std::size_t i) {
+    return health.nodes[i].is_member && health.nodes[i].presence == node_presence::unreachable;
+  });
+  if (missing.empty() || !found.empty()) return;  // An outage has priority.
+  std::vector<std::string> at_risk;
+  for (const auto& service : health.services)
+    if (std::ranges::any_of(service.partitions, [](const partition_health& each) {
+          return each.level == health_level::degraded && each.serving <= each.needed;
+        }))
+      at_risk.push_back(service.layout->name);
+  found.push_back({health_level::degraded,
+                   unreachable_text(missing) +
+                       (at_risk.empty() ? "; the other nodes serve all requests"
+                                        : "; one more failure can stop " + join_names(at_risk)),
+                   start_text(missing, missing.size()) + replacement_text(health, missing)});
+}
+
+void add_metadata_majority(const cluster_health& health, std::vector<finding>& found) {
+  const auto& group = health.metadata;
+  if (!group.has_lost_majority()) return;
+  const auto lacking = group.replicas / 2 + 1 + group.unreachable.size() - group.replicas;
+  found.push_back({health_level::degraded,
+                   unreachable_text(group.unreachable) +
+                       ", so the metadata group has no majority; joins and moves wait",
+                   start_text(group.unreachable, lacking) +
+                       "; if the majority is lost for good, use the command recover"});
+}
+
+/// Reports a metadata group that elects no leader although its replicas run, as after lost disks.
+void add_missing_controller(const cluster_health& health, std::vector<finding>& found) {
+  const auto& group = health.metadata;
+  if (group.replicas == 0 || group.has_lost_majority() || !group.controller.empty()) return;
+  const auto is_starting_or_unknown = [](const node_health& each) {
+    return each.status ? each.status->getUptimeMillis() < first_election_ms_max
+                       : each.presence != node_presence::unreachable;
+  };
+  if (std::ranges::any_of(health.nodes, is_starting_or_unknown)) return;
+  found.push_back({health_level::degraded, "the metadata group has no leader; joins and moves wait",
+                   "wait a few seconds; if a majority of the group has lost its disks, use the "
+                   "command recover"});
+}
+
+void add_split_brains(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& service : health.services) {
+    if (!service.layout->has_holder()) continue;
+    const auto active = names_where(health, [&](std::size_t i) {
+      return service.partitions.front().replicas[i].role == message::Role::ACTIVE;
+    });
+    if (active.size() > 1)
+      found.push_back({health_level::degraded,
+                       service.layout->name + " is active on " + join_names(active) + " at once",
+                       "repair the network between these nodes"});
+  }
+}
+
+void add_lagging_replicas(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& service : health.services) {
+    const auto behind = names_where(health, [&](std::size_t i) {
+      return std::ranges::any_of(service.partitions, [&](const partition_health& each) {
+        return each.level != health_level::unavailable && each.replicas[i].is_behind;
+      });
+    });
+    if (!behind.empty())
+      found.push_back(
+          {health_level::degraded,
+           fmt::format("{} is not up to date on {}", service.layout->name, join_names(behind)),
+           "wait for the replicas to catch up before you stop another node"});
+  }
+}
+
+/// Adds the findings about the connections of `node` to the other nodes.
+void add_link_findings(const cluster_health& health, const node_health& node,
+                       std::vector<finding>& found) {
+  const auto add = [&](std::string reason, std::string next_step) {
+    found.push_back({health_level::degraded, std::move(reason), std::move(next_step)});
+  };
+  for (auto other : node.status->getNodes()) {
+    if (found.size() >= findings_max) return;
+    const std::string name = other.getName();
+    const auto known = std::ranges::find(health.nodes, name, &node_health::name);
+    const auto offset_ms = other.getClockOffsetMillis();
+    if (other.getForeign().size() > 0)
+      add(node.name + " rejects a foreign node named " + name,
+          "correct the address or the data directory of " + name);
+    else if (known != health.nodes.end() && known->is_member && known->status &&
+             other.getState() != "alive")
+      add(node.name + " receives no heartbeats from " + name,
+          "check the network between " + node.name + " and " + name);
+    if (name == node.name && (offset_ms > clock_skew_max_ms || offset_ms < -clock_skew_max_ms))
+      add(fmt::format("the clock of {} is off by {:+.1f} s", name,
+                      static_cast<double>(offset_ms) / 1000),
+          "synchronize the clock of " + name);
+  }
+}
+
+/// Adds the findings about the resources and the background work of `node`.
+void add_resource_findings(const node_health& node, std::vector<finding>& found) {
+  const auto add = [&](std::string reason, std::string next_step) {
+    if (found.size() < findings_max)
+      found.push_back({health_level::degraded, std::move(reason), std::move(next_step)});
+  };
+  const auto status = *node.status;
+  bool is_disk_full = status.getDisk().getExhausted();
+  for (auto service : status.getServices()) is_disk_full |= service.getDiskFull();
+  if (is_disk_full)
+    add("the disk of " + node.name + " is full, and the node rejects writes",
+        "free some space, or delete records");
+  if (status.getMemory().getExhausted())
+    add(node.name + " has reached its memory limit, and rejects writes that add data",
+        "delete records, or raise memory_max");
+  if (status.getDescriptors().getExhausted())
+    add(node.name + " has too many open files, and rejects connections",
+        "close idle clients, or raise the limit on open files");
+  if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
+    add("the certificate of " + node.name + " needs attention: " + warning.cStr(),
+        "renew the certificate");
+  if (status.getSettingsOutdated())
+    add(node.name + " still runs with the previous shared settings, including users and anonymous",
+        "restart " + node.name);
+  if (status.hasOtherUsersFrom())
+    add(fmt::format("the users file of {} differs from the users that {} has published", node.name,
+                    status.getOtherUsersFrom().cStr()),
+        "copy the current users file to each node that has a users file");
+  for (auto outbox : status.getOutboxes())
+    if (outbox.hasBlocked())
+      add(fmt::format("messages of {} are waiting on {}: {}", outbox.getService().cStr(), node.name,
+                      outbox.getBlocked().cStr()),
+          "remove the obstacle; the delivery then resumes");
+  for (auto task : status.getParkedTasks())
+    add(fmt::format("{} is parked on {} after two crashes", task.cStr(), node.name),
+        "fix the task, then run dead-letters resume");
+}
+
+finding healthy_finding(const cluster_health& health) {
+  const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
+  return {health_level::healthy,
+          (count == 1 ? "the only node is up" : fmt::format("all {} nodes are up", count)) +
+              ", and every service is available" +
+              (health.moves == 0   ? ""
+               : health.moves == 1 ? "; 1 replica is moving"
+                                   : fmt::format("; {} replicas are moving", health.moves))};
+}
+
+}  // namespace
+
+std::string join_names(const std::vector<std::string>& names, std::string_view conjunction) {
+  std::string text;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (i > 0) text += i + 1 < names.size() ? ", " : fmt::format(" {} ", conjunction);
+    text += names[i];
+  }
+  return text;
+}
+
+std::vector<finding> findings_of(const cluster_health& health) {
+  if (std::ranges::none_of(health.nodes, [](const auto& each) { return each.status.has_value(); }))
+    return {{health_level::unavailable, "no node responds",
+             "start the nodes, or check their admin addresses and the network"}};
+  std::vector<finding> found;
+  add_outages(health, found);
+  add_unfinished_restore(health, found);
+  add_metadata_majority(health, found);
+  add_unreachable_nodes(health, found);
+  add_missing_controller(health, found);
+  add_split_brains(health, found);
+  for (const auto& node : health.nodes)
+    if (node.status) add_resource_findings(node, found);
+  add_lagging_replicas(health, found);
+  for (const auto& node : health.nodes) {
+    if (!node.is_member) continue;
+    if (node.status) add_link_findings(health, node, found);
+    if (node.presence == node_presence::silent)
+      found.push_back({health_level::degraded,
+                       "node " + node.name + " sends heartbeats, but does not report its status",
+                       "check the load of " + node.name + " and the network to " + node.name});
+  }
+  if (found.empty()) return {healthy_finding(health)};
+  found.resize(std::min(found.size(), findings_max));
+  for (auto& each : found) each.reason.resize(std::min(each.reason.size(), finding_bytes_max));
+  return found;
+}
+
+}  // namespace understudy

@@ -1,0 +1,30 @@
+#include "runtime/node/controller_client.hpp"
+
+#include "runtime/caf/post.hpp"
+
+#include <utility>
+
+namespace understudy {
+
+void report_move(const node_context& node, move_report report) {
+  report.node = node.id;
+  post(node.registry->find(view_agent_key()), std::move(report));
+}
+
+void send_cluster_command(const node_context& node,
+                          const std::function<void(message::ClusterCommand::Builder)>& fill,
+                          command_callback on_reply) {
+  auto command = std::make_shared<pending_command>(std::move(on_reply));
+  fill(command->message().initRoot<message::ClusterCommand>());
+  post(node.registry->find(view_agent_key()), std::move(command));
+}
+
+pending_command::~pending_command() {
+  finish(failure{errc::unreachable, "the node is starting or stopping; repeat the command"});
+}
+
+void pending_command::finish(result<message::ClusterCommandReply::Reader> reply) {
+  if (const auto callback = std::exchange(on_reply_, nullptr)) callback(std::move(reply));
+}
+
+}  // namespace understudy

@@ -1,0 +1,242 @@
+#include "runtime/node/execute.hpp"
+
+#include "runtime/service/hidden_keys.hpp"
+#include "runtime/node/context.hpp"
+#include "runtime/service/import_records.hpp"
+#include "runtime/service/unknown_fields.hpp"
+#include "runtime/storage/state/state.hpp"
+
+#include <capnp/dynamic.h>
+#include <kj/exception.h>
+
+#include <exception>
+#include <utility>
+
+#include "messages/snapshot.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// The view that a handler gets. Charges the request's budget before each change reaches `base`,
+/// and detects writes to the records of other partitions.
+class guarded_view final : public record_view {
+ public:
+  /// Only a step of a restore, for which `is_restore` is true, may store reserved keys.
+  guarded_view(const service& target, record_view& base, request_budget& budget,
+               bool is_restore = false)
+      : target_(target),
+        base_(base),
+        budget_(budget),
+        partition_(base.partition()),
+        is_restore_(is_restore) {}
+
+  /// Returns the first stored key that was written and belongs to another partition.
+  const std::optional<std::string>& foreign_key() const { return foreign_key_; }
+
+  void put(std::string_view key, std::string value) override {
+    check_put(key, value);
+    base_.put(key, std::move(value));
+  }
+  void overwrite(std::string_view key, std::string value) override {
+    check_put(key, value);
+    base_.overwrite(key, std::move(value));
+  }
+  /// Permits erasing a misplaced record that this partition does store, for example after a change
+  /// of service::partition_by(). Otherwise a task that scans and erases would fail forever.
+  void erase(std::string_view key) override {
+    budget_.charge_change(key.size());
+    if (is_first_foreign(key) && !base_.get(key)) foreign_key_ = key;
+    base_.erase(key);
+  }
+  void clear() override {
+    budget_.charge_change(0);
+    base_.clear();
+  }
+
+  record_bytes get(std::string_view key) override {
+    auto found = base_.get(key);
+    budget_.charge_read(found.is_copy() ? found->size() : 0);
+    return found;
+  }
+  std::vector<record_bytes> siblings(std::string_view key) override {
+    auto found = base_.siblings(key);
+    for (const auto& each : found) budget_.charge_read(each.is_copy() ? each->size() : 0);
+    return found;
+  }
+  std::uint64_t size() override { return base_.size(); }
+  bool empty() override { return base_.empty(); }
+  std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) override {
+    return base_.scan(cursor, budget, f);
+  }
+  std::int64_t now_ms() const override { return base_.now_ms(); }
+  void read_only() override { base_.read_only(); }
+  std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
+  partition_id partition() const override { return partition_; }
+
+ private:
+  void check_put(std::string_view key, std::string_view value) {
+    budget_.charge_change(key.size() + value.size());
+    if (!is_restore_ && is_reserved(key))
+      budget_.stop(std::make_exception_ptr(rejected{
+          "the key " + quote_key(key) + " is reserved for the framework; use another key"}));
+    if (is_first_foreign(key)) foreign_key_ = key;
+  }
+  /// In a service with entities, kind_view keeps handlers away from the hidden records. A service
+  /// without entities must not use their keys either, because a backup omits some of these keys.
+  bool is_reserved(std::string_view key) const {
+    if (!key.starts_with('\0')) return false;
+    return key == restore_marker_key ||
+           (entities::hidden_key::parse(key) && target_.kinds().parse_key(key).kind_name.empty());
+  }
+  bool is_first_foreign(std::string_view key) const {
+    return !partition_.is_sole() && !foreign_key_ && key != restore_marker_key &&
+           target_.owning_partition(key, partition_.count) != partition_.index;
+  }
+
+  const service& target_;
+  record_view& base_;
+  request_budget& budget_;
+  partition_id partition_;
+  bool is_restore_;
+  std::optional<std::string> foreign_key_;
+};
+
+/// Returns the rejection of the handler `label`, which wrote outside its partition. The first of
+/// `declared.keys`, if any, is the key that selected the partition.
+rejection foreign_write_rejection(const service& target, const guarded_view& guard,
+                                  std::string label, const key_set& declared) {
+  if (!declared.keys.empty()) label += " for the key " + quote_key(declared.keys.front());
+  return {message::Reason::FAILED,
+          label + " cannot write outside its partition: " +
+              foreign_key_message(target, *guard.foreign_key(), guard.partition())};
+}
+
+/// Returns the service's own request type `id`, a built-in request type, or null. Built-in requests
+/// have no name, so clients outside the cluster cannot call them.
+const service::request_type* find_request_type(const service& target, std::uint64_t id) {
+  return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
+}
+
+/// Reads every field below `value`. Throws kj::Exception if a pointer does not match the schema.
+void read_all_fields(const capnp::DynamicValue::Reader& value) {
+  if (value.getType() == capnp::DynamicValue::LIST) {
+    for (const auto element : value.as<capnp::DynamicList>()) read_all_fields(element);
+  } else if (value.getType() == capnp::DynamicValue::STRUCT) {
+    const auto fields = value.as<capnp::DynamicStruct>();
+    for (const auto field : fields.getSchema().getFields())
+      if (fields.has(field)) read_all_fields(fields.get(field));
+  }
+}
+
+bool is_well_formed(capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
+  try {
+    if (!request.isNull()) read_all_fields(request.getAs<capnp::DynamicStruct>(schema));
+    return true;
+  } catch (const kj::Exception&) {
+    return false;
+  }
+}
+
+}  // namespace
+
+void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
+  if (const auto unknown = find_unknown_field(schema, body); !unknown.empty())
+    throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
+}
+
+rejection rejection_from_exception() {
+  try {
+    throw;
+  } catch (const state_failure&) {
+    throw;
+  } catch (const kj::Exception& e) {
+    return {message::Reason::MALFORMED, e.getDescription().cStr()};
+  } catch (const overload_error& e) {
+    return {message::Reason::OVERLOADED, e.what()};
+  } catch (const not_read_only_error& e) {
+    return {message::Reason::NOT_READ_ONLY, e.what()};
+  } catch (const unknown_field_error& e) {
+    return {message::Reason::UNKNOWN_FIELD, e.what()};
+  } catch (const rejected& e) {
+    return {message::Reason::FAILED, e.what()};
+  } catch (const std::exception& e) {
+    return {message::Reason::INTERNAL_ERROR, e.what()};
+  } catch (...) {
+    return {message::Reason::INTERNAL_ERROR, "the handler threw an exception of an unknown type"};
+  }
+}
+
+rejection rejection_from_handler(const node_context& node, const std::string& handler,
+                                 capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
+  try {
+    throw;
+  } catch (const inner_rejection& e) {
+    return {e.reason, e.what()};
+  } catch (...) {
+    auto cause = rejection_from_exception();
+    // The request is checked only now, so that a successful request pays nothing for the check.
+    const bool is_bug = cause.reason == message::Reason::MALFORMED
+                            ? is_well_formed(schema, request)
+                            : cause.reason == message::Reason::INTERNAL_ERROR;
+    if (!is_bug) return cause;
+    node.handler_errors->report(node, handler, cause.text);
+    return {message::Reason::INTERNAL_ERROR,
+            "internal error in " + handler + "; the log of node " + node.name + " has the cause"};
+  }
+}
+
+std::string foreign_key_message(const service& target, std::string_view stored_key,
+                                const partition_id& partition) {
+  const auto [kind_name, key] = target.kinds().parse_key(stored_key);
+  std::string text = "the key " + quote_key(key);
+  if (!kind_name.empty()) text += " of the kind " + quote_key(kind_name);
+  return text + " belongs to partition " +
+         std::to_string(target.owning_partition(stored_key, partition.count)) +
+         ", not to partition " + std::to_string(partition.index);
+}
+
+execution_result execute(const service& target, message::Request::Reader request,
+                         record_view& records, const node_context& node,
+                         const request_limits& limits) {
+  const auto* type = find_request_type(target, request.getType());
+  if (type == nullptr)
+    return {{},
+            rejection{message::Reason::UNKNOWN_TYPE,
+                      "service " + target.name() + " has no such request"}};
+  try {
+    const handler_scope scope{*node.ports.busy_heartbeat, type->label};
+    require_known_fields(type->request, request.getBody());
+    small_message_builder reply;
+    request_budget budget{limits, &reply};
+    guarded_view guard{target, records, budget, type == &import_request_type()};
+    budget.run([&] { type->run(guard, request.getBody(), reply); });
+    if (guard.foreign_key()) {
+      const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
+      return {{}, foreign_write_rejection(target, guard, type->label, declared)};
+    }
+    budget.check_message(reply, size_in_bytes(reply));
+    return {to_bytes(reply)};
+  } catch (...) {
+    return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
+  }
+}
+
+periodic_task_result execute(const service& target, const service::periodic_task& periodic,
+                             record_view& records, const node_context& node,
+                             std::size_t bytes_max) {
+  try {
+    if (is_restore_marker(records.get(restore_marker_key))) return {};
+    const handler_scope scope{*node.ports.busy_heartbeat, periodic.label};
+    request_budget budget{request_limits{bytes_max}};
+    guarded_view guard{target, records, budget};
+    bool has_more = false;
+    budget.run([&] { has_more = periodic.run(guard); });
+    if (!guard.foreign_key()) return {has_more};
+    return {false, foreign_write_rejection(target, guard, periodic.label, {})};
+  } catch (...) {
+    return {false, rejection_from_handler(node, periodic.label)};
+  }
+}
+
+}  // namespace understudy

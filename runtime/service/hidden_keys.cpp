@@ -1,0 +1,82 @@
+#include "runtime/service/hidden_keys.hpp"
+
+#include "runtime/service/record_kinds.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+namespace understudy::entities {
+
+namespace {
+
+constexpr std::array<std::string_view, 10> section_names{
+    "tail", "head", "message", "inbox", "timer", "serial", "effect", "dead", "barrier", "pause"};
+
+const std::string& hidden_prefix() {
+  static const std::string prefix = kind_prefix(hidden_kind);
+  return prefix;
+}
+
+/// Removes the text up to and including the first '/' from `text`, and returns the part before the
+/// '/'.
+std::string_view take_component(std::string_view& text) {
+  const auto component = text.substr(0, text.find('/'));
+  text.remove_prefix(std::min(text.size(), component.size() + 1));
+  return component;
+}
+
+template <class Number>
+Number leading_number(std::string_view text) {
+  Number number = 0;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+}  // namespace
+
+std::string channel_name::group() const {
+  return service + '/' + std::to_string(partition);
+}
+
+std::string channel_name::text() const {
+  return group() + '/' + std::to_string(writer);
+}
+
+channel_name channel_name::parse(std::string_view text) {
+  channel_name name{std::string{take_component(text)}};
+  name.partition = leading_number<std::uint32_t>(take_component(text));
+  name.writer = leading_number<std::uint64_t>(text);
+  return name;
+}
+
+std::string hidden_key::stored() const {
+  std::string key;
+  key.reserve(hidden_prefix().size() + 16 + name.size());
+  key.append(hidden_prefix()).append(std::to_string(partition)) += '/';
+  key.append(section_names[static_cast<std::size_t>(section)]) += '/';
+  return key.append(name);
+}
+
+std::optional<hidden_key> hidden_key::parse(std::string_view stored_key) {
+  if (!stored_key.starts_with(hidden_prefix())) return std::nullopt;
+  auto rest = stored_key.substr(hidden_prefix().size());
+  const auto index = leading_number<std::uint32_t>(take_component(rest));
+  const auto found = std::ranges::find(section_names, take_component(rest));
+  if (found == section_names.end()) return std::nullopt;
+  return hidden_key{index, static_cast<entities::section>(found - section_names.begin()), rest};
+}
+
+std::uint32_t partition_of_hidden_key(std::string_view key) {
+  return leading_number<std::uint32_t>(key);
+}
+
+std::string message_name(std::string_view channel, std::uint64_t number) {
+  return std::string{channel} + '/' + std::to_string(number);
+}
+
+std::string_view effect_destination(std::string_view name) {
+  return name.substr(0, name.rfind('/'));
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,59 @@
+#include "runtime/service/receiver_info.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <cxxabi.h>
+#include <memory>
+
+namespace understudy::detail {
+
+namespace {
+
+bool is_valid_receiver_name(std::string_view name) {
+  return !name.empty() && name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") ==
+                              std::string_view::npos;
+}
+
+}  // namespace
+
+const handler_info* receiver_info::find(std::uint64_t type, bool is_answer) const {
+  for (const auto& each : handlers)
+    if (each.is_answer == is_answer && each.type() == type) return &each;
+  return nullptr;
+}
+
+const handler_info* receiver_info::find_public(std::string_view request) const {
+  for (const auto& each : handlers)
+    if (each.is_public && each.request.getShortDisplayName().cStr() == request) return &each;
+  return nullptr;
+}
+
+std::string class_name(std::string_view class_id) {
+  const std::string mangled{class_id};
+  const std::unique_ptr<char, void (*)(void*)> readable{
+      abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free};
+  const std::string name = readable ? readable.get() : mangled;
+  const auto scope_end = name.rfind("::");
+  return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
+}
+
+std::string validate_receivers(const std::vector<receiver_info>& receivers) {
+  for (const auto& receiver : receivers) {
+    if (!is_valid_receiver_name(receiver.name))
+      return "the name \"" + receiver.name + "\" of the class " + class_name(receiver.class_id) +
+             " is invalid: use lowercase letters, digits, '-' and '_'";
+    if (std::ranges::count(receivers, receiver.name, &receiver_info::name) > 1)
+      return "two classes are named \"" + receiver.name + "\": give each class its own name";
+    for (const auto& handler : receiver.handlers) {
+      if (receiver.find(handler.type(), handler.is_answer) != &handler)
+        return receiver.name + " lists " + handler.name() +
+               " twice in `requests` and `messages`: remove one";
+      if (handler.is_public && receiver.find_public(handler.name()) != &handler)
+        return receiver.name + " has two requests named " + handler.name() +
+               ", but JSON calls identify a request by name: rename one";
+    }
+  }
+  return {};
+}
+
+}  // namespace understudy::detail

@@ -1,0 +1,133 @@
+#pragma once
+/// Group commit across the change logs of one node: one sync makes the waiting writes of all logs
+/// durable.
+///
+/// A job on lane::log takes all waiting writes. The job performs each write in the write's segment
+/// without a sync, appends a copy of the writes to the journal, and syncs only the journal. A write
+/// that waits alone, or a large write, syncs its own segment instead. Logs read only their
+/// segments. The journal is read only by replay (journal_replay.hpp).
+///
+/// The journal consists of two files. When one file is full, appends continue in the other file,
+/// and a *checkpoint* on lane::sync syncs the segments that the full file refers to and empties the
+/// file. A checkpoint also follows the closing of a log, and precedes the opening of a log. The
+/// files are created on demand. While no file has space, every write syncs its own segment.
+///
+/// Invariants:
+/// - Every write that was reported as durable is in a synced segment or in the synced journal.
+/// - The journal holds no write of a log while the log is opened. Opening may cut the log's tail,
+///   and replay would put the old bytes over the records that the log writes there next.
+/// - After a failed write or sync of the journal, or a failed checkpoint, the files are neither
+///   appended to nor emptied. The next opening of a log replays and deletes the files.
+///
+/// All public functions are thread-safe. The design follows the journal of Apache BookKeeper.
+
+#include "runtime/node/context.hpp"
+#include "runtime/storage/redo/redo_file.hpp"
+#include "runtime/storage/log/log_jobs.hpp"
+
+#include <atomic>
+#include <map>
+#include <mutex>
+
+namespace understudy {
+
+struct journal_options {
+  std::uint64_t bytes = 16u << 20;  ///< The size of both files together. At least 4 KiB.
+  /// The files are created once they could have saved this many syncs. A node whose logs rarely
+  /// write at the same time thus has no journal.
+  std::uint64_t saved_syncs_min = 64;
+};
+
+class sync_journal : public std::enable_shared_from_this<sync_journal> {
+ public:
+  /// Creates the journal object of a node. Does not access the disk. `loop` is the event loop of
+  /// the logs' owners, and may be null.
+  sync_journal(const ports& node_ports, actor_loop* loop, const journal_options& options);
+
+  /// Performs and syncs `job` on lane::log, and then runs `on_done` in the context of `owner`. The
+  /// job has finished before any job starts that is added to lane::log later.
+  void submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done);
+  /// Moves the journaled writes of the log in `directory` durably into the log's segments. The
+  /// first call replays the journal that the previous process left. Blocks. Fails with
+  /// `newer_format` or a disk error.
+  status flush(const std::string& directory);
+  /// Starts a checkpoint for a log that was closed, and journals no further write of the log.
+  void on_log_closed(const std::shared_ptr<log_files>& files);
+  /// Stops using the journal's open files, because the data directory was deleted or replaced. The
+  /// next flush() replays the journal that the data directory holds by then.
+  void abandon_files();
+
+ private:
+  enum class phase : unsigned char { needs_replay, without_files, creating_files, appending };
+
+  struct waiting_write {
+    std::shared_ptr<write_job> job;
+    caf::actor owner;
+    task on_done;
+  };
+  using write_batch = std::vector<waiting_write>;
+
+  struct journaled_log {
+    std::shared_ptr<log_files> files;
+    std::shared_ptr<file> unsynced_segment;  ///< Null if the log has synced the segment itself.
+  };
+  /// One of the two files, with the logs that have writes in the file.
+  struct half {
+    journal_file file;
+    std::map<std::string, journaled_log> logs = {};  ///< By directory.
+    bool awaits_checkpoint = false;
+  };
+
+  void run_batch(write_batch& batch);
+  void write_together(const write_batch& batch);
+  half* select_half(std::uint64_t batch_bytes);
+  void append(half& target, const std::vector<write_job*>& jobs);
+  void forget_previous_segment(const write_job& job);
+  void notify_owners(write_batch finished) const;
+
+  void count_saved_syncs(std::uint64_t count);
+  void create_files();
+  result<std::vector<half>> create_halves() const;
+
+  bool holds_writes_of(const std::string& directory) const;
+  void checkpoint_log(const std::string& directory);
+  void checkpoint();
+  void fail(const failure& reason);
+  status replay();
+
+  const std::shared_ptr<disk> disk_;
+  const std::shared_ptr<executor> executor_;
+  const std::shared_ptr<clock> clock_;
+  const std::shared_ptr<random_source> random_;
+  const std::shared_ptr<log_sink> events_;
+  actor_loop* const loop_;
+  const std::uint64_t file_bytes_;
+
+  /// Guards open_batch_ and that batch's elements. Never held during I/O.
+  std::mutex batch_mutex_;
+  /// The writes whose job has not started. The job owns the writes, so that a dropped job releases
+  /// the owners.
+  std::weak_ptr<write_batch> open_batch_;
+
+  /// Serializes the creation of the files, checkpoints and replays. Locked before write_mutex_.
+  std::mutex maintenance_mutex_;
+  /// Held while a batch is written, and guards the following members.
+  mutable std::mutex write_mutex_;
+  std::atomic<phase> phase_ = phase::needs_replay;  ///< May be read without the mutex.
+  std::vector<half> halves_;  ///< Is resized only while maintenance_mutex_ is held too.
+  std::size_t current_half_ = 0;
+  std::uint64_t saved_syncs_ = 0;  ///< The syncs that files would have saved while none existed.
+  std::uint64_t saved_syncs_min_;
+  std::string payload_;  ///< The buffer for the payload of a batch.
+};
+
+/// Returns the journal for `node`, whose files take `segment_bytes` together, but at most 64 MiB.
+std::shared_ptr<sync_journal> make_sync_journal(const node_context& node,
+                                                std::uint64_t segment_bytes);
+
+/// Makes the segments of the log in `directory` complete. Call this function before reading,
+/// renaming or repairing the segments. If `journal` is null, the caller must be the only user of
+/// the data directory, and the function replays and deletes the directory's journal. Blocks.
+status flush_journal(disk& storage, sync_journal* journal, const std::string& directory);
+
+}  // namespace understudy

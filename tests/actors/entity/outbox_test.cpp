@@ -1,0 +1,65 @@
+// Tests the receiver's rules for duplicates and restored senders on a plain map of records.
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/stored_record.hpp"
+#include "tests/actors/entity/courier_cluster.hpp"
+#include "tests/runtime/service/map_view.hpp"
+
+namespace courier {
+namespace {
+
+class Inbox : public testing::Test {
+ protected:
+  /// Delivers notes, each given as (number, creation time), and returns the reply's first event.
+  std::string deliver(const std::vector<std::pair<std::uint64_t, std::int64_t>>& notes) {
+    capnp::MallocMessageBuilder body;
+    auto delivery = body.initRoot<us::message::OutboxRequest>().initDeliver();
+    delivery.setSource("other/0/0");
+    auto listed = delivery.initMessages(static_cast<unsigned>(notes.size()));
+    for (unsigned i = 0; i < listed.size(); ++i)
+      listed.set(i, us::data_of(us::entities::serialize<us::message::StoredMessage>([&](auto sent) {
+                   sent.setNumber(notes[i].first);
+                   sent.setCreatedMillis(notes[i].second);
+                   sent.initReceiver().setName("sink");
+                   sent.getReceiver().setKey(us::data_of("k"));
+                   sent.setType(capnp::typeId<Note>());
+                   sent.setBody(us::data_of(us::entities::serialize<Note>([](auto) {})));
+                 })));
+    capnp::MallocMessageBuilder reply;
+    const auto bound = bind_service(host_, *host_->find_service("courier"));
+    bound.find(capnp::typeId<us::message::OutboxRequest>())
+        ->run(records_, body.getRoot<capnp::AnyPointer>().asReader(), reply);
+    const auto events = reply.getRoot<us::message::OutboxReply>().asReader().getEvents();
+    return events.size() == 0 ? "" : events[0].cStr();
+  }
+  std::uint64_t handled() {
+    return us::entities::stored_record<Sink> {
+      records_.get(us::entities::stored_entity_key("sink", "k"))
+      } -> getCount();
+  }
+
+  courier_cluster cluster_{{.nodes = 1}};
+  std::shared_ptr<const us::entities::entity_host> host_ =
+      cluster_.node("a").context()->entity_host;
+  us::test::map_view records_;
+};
+
+TEST_F(Inbox, IgnoresRepeatedAndLateBatches) {
+  EXPECT_EQ(deliver({{1, 100}, {2, 100}}), "");
+  EXPECT_EQ(deliver({{2, 100}, {3, 101}}), "");
+  EXPECT_EQ(deliver({{1, 100}, {2, 100}}), "");
+  EXPECT_EQ(handled(), 3u);
+}
+
+TEST_F(Inbox, HandlesTheNewMessagesOfASenderThatWasRestoredFromABackup) {
+  deliver({{1, 100}, {2, 200}, {3, 300}});
+  EXPECT_THAT(deliver({{1, 100}, {2, 900}}), HasSubstr("other/0 has lost data or was restored"));
+  EXPECT_EQ(handled(), 4u);
+}
+
+TEST_F(Inbox, ReportsAGapAfterItsOwnRestore) {
+  EXPECT_THAT(deliver({{5, 100}}), HasSubstr("courier has lost data or was restored"));
+  EXPECT_EQ(handled(), 1u);
+}
+
+}  // namespace
+}  // namespace courier

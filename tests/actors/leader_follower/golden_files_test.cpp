@@ -1,0 +1,282 @@
+// Opens the golden data directory (tests/data/formats/README.md) as a starting node does. These
+// tests fail when a file format changes.
+#include "actors/leader_follower/open_store.hpp"
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
+#include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
+#include "actors/replica/partition_files.hpp"
+#include "runtime/posix/live_disk.hpp"
+#include "runtime/storage/log/record_format.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/storage/snapshot/snapshot_format.hpp"
+#include "tests/support/temporary_directory.hpp"
+#include "tests/runtime/storage/log/log_harness.hpp"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <span>
+
+namespace understudy::test {
+namespace {
+
+class no_lines final : public log_sink {
+ public:
+  void write(severity, std::string_view, std::initializer_list<log_field>) override {}
+};
+
+class odd_numbers final : public random_source {
+ public:
+  std::uint64_t next() override { return last_ += 2; }
+
+ private:
+  std::uint64_t last_ = 1;
+};
+
+std::string golden_directory() {
+  const auto* sources = std::getenv("UNDERSTUDY_SOURCE_DIR");
+  if (sources == nullptr) throw std::runtime_error{"UNDERSTUDY_SOURCE_DIR is not set"};
+  return std::string{sources} + "/tests/data/formats/version-1";
+}
+
+class GoldenFiles : public testing::Test {
+ protected:
+  GoldenFiles() {
+    std::filesystem::copy(golden_directory(), home_.path(),
+                          std::filesystem::copy_options::recursive);
+    auto opened = live_disk::open_directory(home_.path());
+    if (!opened) throw std::runtime_error{opened.error().text};
+    disk_ = *opened;
+    ports_.disk = disk_;
+    ports_.executor = jobs_;
+    ports_.clock = std::make_shared<manual_clock>();
+    ports_.random = std::make_shared<odd_numbers>();
+    ports_.log = std::make_shared<no_lines>();
+  }
+
+  void open() {
+    group_limits limits;
+    limits.log.segment_bytes = 1u << 16;
+    auto opened = open_store(ports_, "kv/log", limits, memory_engine());
+    if (!opened) throw std::runtime_error{opened.error().text};
+    store_ = std::move(*opened);
+    store_->log->attach(new_owner(), {});
+    store_->losses->attach(new_owner(), [](const loss_journal&) {});
+    jobs_->run_all();
+  }
+  void close() {
+    jobs_->run_all();
+    store_.reset();
+  }
+  std::string value_of(std::string_view key) const {
+    const auto found = store_->state->get(key);
+    return found ? std::string{*found} : "none";
+  }
+
+  const temporary_directory home_;
+  std::shared_ptr<live_disk> disk_;
+  std::shared_ptr<manual_executor> jobs_ = std::make_shared<manual_executor>();
+  ports ports_;
+  std::unique_ptr<replica_store> store_;
+};
+
+TEST_F(GoldenFiles, ContainRecordsAndSessions) {
+  open();
+  EXPECT_EQ(store_->epoch(), epoch{2});
+  EXPECT_EQ(store_->log->vote().candidate, node_id{2});
+  EXPECT_EQ(store_->log->last_index(), log_index{4});
+  EXPECT_EQ(store_->log->last_epoch(), epoch{2});
+  EXPECT_EQ(store_->commit, log_index{3});
+  EXPECT_EQ(store_->state->size(), 3u);
+  EXPECT_EQ(value_of("x"), "1");
+  EXPECT_EQ(value_of("y"), "2");
+  EXPECT_EQ(value_of("z"), "3");
+  for (std::uint64_t i = 1; i <= 3; ++i) {
+    const auto* reply = store_->sessions.find({7}, {i});
+    ASSERT_NE(reply, nullptr) << i;
+    EXPECT_EQ(*reply, "reply " + std::to_string(i));
+  }
+  EXPECT_EQ(store_->losses->lost_count(loss_kind::ACKNOWLEDGED), 1u);
+  store_->commit_up_to({4});
+  EXPECT_EQ(value_of("w"), "4");
+}
+
+// The loss journal needs the original request of an uncommitted entry.
+TEST_F(GoldenFiles, ContainRequestsOfUncommittedTail) {
+  open();
+  ASSERT_EQ(store_->unapplied.size(), 1u);
+  node_context node;
+  node.ports = ports_;
+  const auto losses = losses_of(store_->unapplied.front(), "kv", {}, node, "");
+  ASSERT_EQ(losses.size(), 1u);
+  EXPECT_EQ(losses.front().keys, std::vector<std::string>{"w"});
+  EXPECT_EQ(losses.front().type, 0xfeedu);
+  EXPECT_EQ(losses.front().body, (std::string{"put w 4"} + std::string(9, '\0')));
+}
+
+TEST_F(GoldenFiles, AcceptNewEntries) {
+  open();
+  store_->append(encode_entry({5}, {2}, {}));
+  close();
+  open();
+  EXPECT_EQ(store_->log->last_index(), log_index{5});
+  store_->commit_up_to({5});
+  EXPECT_EQ(value_of("w"), "4");
+}
+
+TEST_F(GoldenFiles, ContainRecoveryState) {
+  auto own = load_recovery_state(*disk_, "kv/MANIFEST");
+  ASSERT_TRUE(own) << own.error().text;
+  EXPECT_EQ(own->disk_id, 0xd15cu);
+  EXPECT_EQ(own->initial_members, (std::vector<initial_member>{{{1}, 0xd15c}, {{2}, 0xd25c}}));
+  EXPECT_EQ(own->kind, recovery_kind::recovering);
+  EXPECT_TRUE(own->votes_intact);
+  EXPECT_FALSE(own->witness);
+}
+
+// The lost manifest may have recorded that the replica lacks acknowledged entries or votes.
+TEST_F(GoldenFiles, OpenAsRecoveringWithoutTheReplicasManifest) {
+  ASSERT_TRUE(disk_->remove("kv/MANIFEST"));
+  for (int start = 0; start < 2; ++start) {
+    open();
+    EXPECT_EQ(store_->recovery.kind, recovery_kind::recovering);
+    EXPECT_FALSE(store_->recovery.can_vote());
+    EXPECT_EQ(store_->log->last_index(), log_index{4}) << "the log is kept";
+    close();
+  }
+}
+
+TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
+  EXPECT_TRUE(claim_directory(*disk_, "demo", "a"));
+  EXPECT_EQ(claim_directory(*disk_, "demo", "b").error().code, errc::wrong_owner);
+  open();
+  EXPECT_EQ(to_string(store_->configurations.latest()), "a, b; learner c");
+  EXPECT_EQ(store_->configurations.latest().index(), log_index{1});
+  std::vector<loss> losses;
+  auto read = read_loss_files(
+      *disk_, "kv/losses",
+      {[&](const loss& what) { losses.push_back(what); }, [](const loss_update&) {}});
+  ASSERT_TRUE(read);
+  EXPECT_EQ(read->unreadable_bytes, 0u);
+  ASSERT_EQ(losses.size(), 1u);
+  EXPECT_EQ(losses.front().key, (loss_key{{1}, {3}, 0}));
+  EXPECT_EQ(losses.front().keys, std::vector<std::string>{"z"});
+  EXPECT_EQ(losses.front().reason, "leader b of epoch 2 does not have it");
+  EXPECT_EQ(losses.front().body, "put z cut off   ");
+}
+
+TEST_F(GoldenFiles, ContainClusterIdAndPartitionCount) {
+  EXPECT_EQ(load_cluster_id(*disk_), cluster_id{0xc1d});
+  EXPECT_EQ(*stored_partition_count(*disk_, "tags/replicas"), 8u);
+}
+
+// -- the generator of the golden directory
+
+std::string sample_entry(std::uint64_t index, std::uint64_t term, const std::string& key,
+                         const std::string& value) {
+  entry_content content;
+  content.created_ms = 1'700'000'000'000 + static_cast<std::int64_t>(index);
+  content.leader = {2};
+  content.changes.push_back({change_kind::put, key, value});
+  content.sessions.push_back({{7}, {1}});
+  content.outcomes.push_back({{7}, {index}, "reply " + std::to_string(index)});
+  auto& request = content.async_requests.emplace_back();
+  request.changes_end = 1;
+  request.type = 0xfeed;
+  content.async_bodies = "put " + key + " " + value;
+  content.async_bodies.resize(16);
+  request.body_end = content.async_bodies.size();
+  return std::string{*encode_entry({index}, {term}, content).bytes};
+}
+
+std::string sample_segment(const segment_name& name) {
+  std::string bytes;
+  const auto add = [&](record_kind kind, std::uint64_t index, std::uint64_t term,
+                       std::uint64_t commit = 0, std::string_view payload = {}) {
+    const auto at = bytes.size();
+    bytes.resize(at + log_record_bytes(payload.size()));
+    encode_record(log_record{kind, index, {term}, {commit}, std::as_bytes(std::span{payload})},
+                  {name.seed(), at, at}, reinterpret_cast<std::byte*>(bytes.data() + at));
+  };
+  std::string header(segment_header_payload_bytes, '\0');
+  encode_segment_header({1, 0, {0}, {0}}, reinterpret_cast<std::byte*>(header.data()));
+  add(record_kind::segment, 0, 0, 0, header);
+  add(record_kind::vote, 1, 1);
+  add(record_kind::reset, 2, 1, 2);
+  add(record_kind::entry, 3, 1, 2, sample_entry(3, 1, "z", "cut off"));
+  add(record_kind::truncate, 2, 1);
+  add(record_kind::vote, 2, 2);
+  add(record_kind::entry, 3, 2, 2, sample_entry(3, 2, "z", "3"));
+  add(record_kind::entry, 4, 2, 3, sample_entry(4, 2, "w", "4"));
+  return bytes + std::string(64, '\0');
+}
+
+std::string sample_snapshot() {
+  const snapshot_info info{.id = {{2}, {1}, 0x5a17}, .consistent_index = {2}, .records = 2};
+  client_sessions sessions;
+  sessions.open_or_advance({7}, {1}, {1});
+  epoch_history epochs;
+  for (std::uint64_t i = 1; i <= 2; ++i) {
+    sessions.record({7}, {i}, "reply " + std::to_string(i), {i});
+    epochs.record({1}, {i});
+  }
+  const group_configuration members{{1},
+                                    {{{1}, "a", {}, member_kind::voter},
+                                     {{2}, "b", "127.0.0.1:7102", member_kind::voter},
+                                     {{3}, "c", {}, member_kind::learner}}};
+  auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
+  const auto at = begin_block(bytes);
+  encode_record("x", "1", bytes);
+  encode_record("y", "2", bytes);
+  end_block(info.id, snapshot_block_kind::records, bytes, at, at);
+  encode_snapshot_end(info, bytes, bytes.size());
+  return bytes;
+}
+
+loss sample_loss() {
+  loss lost;
+  lost.key = {{1}, {3}, 0};
+  lost.service = "kv";
+  lost.origin_node = lost.node = "a";
+  lost.reason = "leader b of epoch 2 does not have it";
+  lost.executed_at_ms = 1000;
+  lost.lost_at_ms = 2000;
+  lost.session = {9};
+  lost.sequence = {3};
+  lost.keys = {"z"};
+  lost.type = 0xfeed;
+  lost.body = "put z cut off   ";
+  return lost;
+}
+
+TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
+  const auto root = golden_directory();
+  std::filesystem::remove_all(root);
+  auto disk = live_disk::open_directory(root);
+  ASSERT_TRUE(disk) << disk.error().text;
+  ASSERT_TRUE(claim_directory(**disk, "demo", "a"));
+  ASSERT_TRUE(store_cluster_id(**disk, {0xc1d}));
+  ASSERT_TRUE(ensure_partition_count(**disk, "tags", 8, "tags/replicas"));
+  for (const auto* folder : {"/kv/log", "/kv/snapshots", "/kv/losses"})
+    std::filesystem::create_directories(root + folder);
+  const auto write = [&](const std::string& path, const std::string& bytes) {
+    std::ofstream{root + "/" + path, std::ios::binary} << bytes;
+  };
+  const segment_name segment{1, 0x5eed};
+  write(path_in("kv/log", segment), sample_segment(segment));
+  write("kv/snapshots/0000000000000002-0000000000005a17.installed", sample_snapshot());
+  ASSERT_TRUE(store_recovery_state(**disk, "kv/MANIFEST",
+                                   {.kind = recovery_kind::recovering,
+                                    .disk_id = 0xd15c,
+                                    .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
+                                    .votes_intact = true}));
+  loss_writer journal{*disk, "kv/losses", loss_file_kind::losses, 1 << 20};
+  const std::vector<std::string> entries{encode(sample_loss())};
+  ASSERT_TRUE(journal.append(entries));
+  std::filesystem::remove(root + "/lock");
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -1,0 +1,155 @@
+// Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
+// revisions, which detect changes of a record.
+#include "tests/actors/leader_follower/execution_fixture.hpp"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+namespace understudy {
+namespace {
+
+// A client without a reply retries at another node, which uses a different session.
+TEST_F(Execution, IdempotencyKeyDeduplicatesAcrossSessions) {
+  const auto one = open();
+  const auto other = open();
+  idempotency_key = 77;
+  EXPECT_EQ(text(write_if_absent(one, 1, 5)), "done 5");
+  EXPECT_EQ(text(write_if_absent(other, 1, 5)), "done 5") << "in the same batch";
+  flush_batch(false);
+  idempotency_key = 0;
+  EXPECT_EQ(text(erase(one, 2)), "done 0");
+  idempotency_key = 77;
+  const auto again = write_if_absent(other, 2, 5);
+  EXPECT_EQ(text(again), "done 5") << "before the commit";
+  EXPECT_EQ(again.index, next()) << "the reply waits for the commit";
+  flush_batch(true);
+  EXPECT_EQ(text(write_if_absent(other, 3, 5)), "done 5") << "after the commit";
+  EXPECT_FALSE(store.state->get("x").has_value()) << "the request must not be executed again";
+  idempotency_key = 78;
+  EXPECT_EQ(text(write_if_absent(other, 4, 5)), "done 5");
+  flush_batch(true);
+  EXPECT_TRUE(store.state->get("x").has_value()) << "another key identifies another request";
+}
+
+TEST_F(Execution, RejectsIdempotencyKeyReusedForOtherRequest) {
+  const auto session = open();
+  idempotency_key = 77;
+  EXPECT_EQ(text(write(session, 1, 5)), "done 5");
+  EXPECT_EQ(text(write(session, 2, 6)),
+            "rejected " + std::to_string(static_cast<int>(message::Reason::MALFORMED)));
+  EXPECT_EQ(text(write(session, 3, 5)), "done 5");
+}
+
+// Reads are safe to repeat, and rejected requests were not executed, so neither uses up the key.
+TEST_F(Execution, OnlyExecutedWritesConsumeIdempotencyKey) {
+  const auto session = open();
+  flush_batch(true);
+  idempotency_key = 77;
+  EXPECT_EQ(text(read(session, 1)), "done 0");
+  EXPECT_TRUE(batch->empty());
+  EXPECT_EQ(text(write(session, 2, 5, 1, {.disk_full = true})),
+            "rejected " + std::to_string(static_cast<int>(message::Reason::DISK_FULL)));
+  EXPECT_EQ(text(write(session, 3, 5)), "done 5");
+}
+
+/// Stores the reply for the idempotency key `key` of `user`, at the log index `key`.
+void record_key(client_sessions& table, std::uint64_t key, std::uint32_t user, std::size_t bytes) {
+  table.record(idempotency_session(key), idempotent_outcome::sequence,
+               idempotent_outcome{user, 0, std::string(bytes, 'x')}.encode(), {key});
+}
+
+bool has_key(const client_sessions& table, std::uint64_t key) {
+  return table.find(idempotency_session(key), idempotent_outcome::sequence) != nullptr;
+}
+
+TEST(ClientSessions, IdempotencyKeysDoNotEvictClientSessions) {
+  client_sessions table{1};
+  const session_id client{5};
+  table.open_or_advance(client, {1}, {1});
+  for (std::uint64_t key = 1; key <= 65'537; ++key) record_key(table, key, 1, 5);
+  EXPECT_TRUE(table.contains(client));
+  EXPECT_FALSE(has_key(table, 1)) << "the oldest key is evicted";
+  EXPECT_TRUE(has_key(table, 2));
+}
+
+TEST(ClientSessions, EvictTheKeysOfTheLargestUserAlsoAfterASnapshot) {
+  constexpr std::uint32_t bank = 1, shop = 2, third = 3;
+  client_sessions table;
+  record_key(table, 1, bank, 24);
+  for (std::uint64_t key = 2; key < 200; ++key) record_key(table, key, shop, 100'000);
+  std::string saved;
+  table.save(saved);
+  client_sessions loaded;
+  ASSERT_TRUE(loaded.load(saved));
+  std::string results[2];
+  for (auto* replica : {&table, &loaded}) {
+    for (std::uint64_t key = 200; key < 400; ++key) record_key(*replica, key, third, 100'000);
+    EXPECT_TRUE(has_key(*replica, 1));
+    EXPECT_TRUE(has_key(*replica, 165)) << "each large user keeps half of the cache";
+    EXPECT_FALSE(has_key(*replica, 150));
+    EXPECT_FALSE(has_key(*replica, 350));
+    replica->save(results[replica == &loaded]);
+  }
+  EXPECT_TRUE(results[0] == results[1]);
+}
+
+TEST_F(Execution, RevisionIsStableUntilRecordChanges) {
+  const auto revision_of = [this] { return request_view{*uncommitted, 0}.revision("x"); };
+  auto session = open();
+  const auto absent = revision_of();
+  EXPECT_NE(absent, 0u);
+  EXPECT_EQ(revision_of(), absent);
+  write(session, 1, 5);
+  const auto five = revision_of();
+  EXPECT_NE(five, absent);
+  flush_batch(true);
+  read(session, 2);
+  EXPECT_EQ(revision_of(), five) << "a commit and a read change nothing";
+  write(session, 3, 6);
+  write(session, 4, 5);
+  EXPECT_NE(revision_of(), five) << "restoring the old value is a change";
+  erase(session, 5);
+  EXPECT_NE(revision_of(), absent) << "erasing the record again is a change";
+}
+
+TEST_F(Execution, ClearChangesRevisionsOfExistingRecordsOnly) {
+  const auto revision_of = [this](const char* key) {
+    return request_view{*uncommitted, 0}.revision(key);
+  };
+  write(open(), 1, 5);
+  const auto there = revision_of("x");
+  const auto absent = revision_of("y");
+  request_view clears{*uncommitted, 0};
+  clears.clear();
+  for (auto& c : clears.take_changes()) uncommitted->add(c, {2});
+  EXPECT_NE(revision_of("x"), there);
+  EXPECT_EQ(revision_of("y"), absent);
+}
+
+TEST_F(Execution, RevisionChangesWithLeader) {
+  const auto before = request_view{*uncommitted, 0}.revision("x");
+  store.log->store_vote({store.epoch().next(), {}}, [] {});
+  uncommitted_state next_leader{store};
+  EXPECT_NE(request_view(next_leader, 0).revision("x"), before);
+}
+
+TEST_F(Execution, RequestSeesNoRevisionForItsOwnWrite) {
+  request_view t{*uncommitted, 0};
+  t.put("x", "1");
+  EXPECT_EQ(t.revision("x"), 0u);
+}
+
+TEST(RecordRevisions, EvictsRevisionsOnlyBeyondCapacity) {
+  constexpr std::size_t kept = 100;
+  record_revisions revisions{{1}, kept};
+  const auto first = revisions.revision("x", true);
+  for (std::size_t i = 1; i < kept; ++i) revisions.revision(std::to_string(i), true);
+  EXPECT_EQ(revisions.revision("x", true), first);
+  for (std::size_t i = 0; i < 10 * kept; ++i)
+    revisions.revision("other " + std::to_string(i), true);
+  EXPECT_NE(revisions.revision("x", true), first);
+}
+
+}  // namespace
+}  // namespace understudy

@@ -1,0 +1,66 @@
+// Tests leadership transfer and election priorities in a simulated cluster.
+#include "runtime/simulation/gtest.hpp"
+#include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
+#include "tests/actors/leader_follower/status_request.hpp"
+
+#include <gtest/gtest.h>
+
+namespace understudy::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+// In async mode, the followers have just missed some acknowledged entries. The transfer target must
+// receive all these entries before taking over.
+TEST(LeadershipTransfer, LosesNoAsyncAcknowledgedWrite) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    sim_cluster run{{.seed = seed}, small_segments(), {.mode = acknowledgement::async}};
+    run.observe_truncations();
+    ASSERT_TRUE(run.wait_for_leader(2s));
+    run.work().interval = 5ms;
+    run.start_clients();
+    run.sim().run_for(500ms);
+    run.sim().network().set_delay(5ms, 10ms);
+    const auto from = run.leader();
+    for (const auto& name : run.sim().nodes())
+      if (name != from) run.sim().network().cut_for(from, name, 30ms);
+    run.sim().run_for(35ms);
+    const std::string to = from == "a" ? "b" : "a";
+    run.cluster().request_leadership_transfer(to);
+    EXPECT_TRUE(run.cluster().advance_until([&] { return run.leader() == to; }, 2s))
+        << "seed " << seed;
+    run.sim().run_for(500ms);
+    run.finish();
+    EXPECT_EQ(run.truncations().truncated_count(), 0u) << "seed " << seed;
+    EXPECT_GT(run.sim().coverage().count(coverage_point::replied_before_commit), 0u);
+  }
+}
+
+TEST(MemberStatus, ReportsPriorityOfEachMember) {
+  sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}}}};
+  ASSERT_TRUE(run.wait_for_leader(2s));
+  auto answer = std::make_shared<std::optional<frame>>();
+  run.sim().node("a").spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+    return system.spawn<status_request>(context, answer);
+  });
+  ASSERT_TRUE(run.sim().run_until([&] { return answer->has_value(); }, 1s));
+  opened_frame opened{**answer};
+  std::map<std::string, unsigned> reported;
+  for (auto member : opened.body<message::ServiceStatus>().getMembers())
+    reported.emplace(member.getName(), member.getPriority());
+  EXPECT_EQ(reported, (std::map<std::string, unsigned>{{"a", 0}, {"b", 100}, {"c", 1}}));
+}
+
+TEST(MemberRemoval, KeepsOneVoterThatCanLead) {
+  sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 0}}}};
+  ASSERT_TRUE(run.wait_for_leader(2s));
+  run.sim().run_for(500ms);
+  const auto rejection = run.change("a", message::ConfChangeAction::REMOVE, "c");
+  EXPECT_EQ(rejection.status, change_outcome::kind::rejected) << rejection.text;
+  EXPECT_EQ(run.leader(), "c");
+  const auto removed = run.change("a", message::ConfChangeAction::REMOVE, "b");
+  EXPECT_EQ(removed.status, change_outcome::kind::done) << removed.text;
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -1,0 +1,47 @@
+// Runs the counter service with many seeds under all kinds of faults. After every event,
+// cluster_checks compares the replicas that have applied the same entries.
+#include "tests/actors/leader_leader/cluster_fixture.hpp"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights) {
+  auto options = leaders(3, 1);
+  options.plan = fault_plan{
+      {}, 10s, generator_options{.level = how, .length = 10s, .weights = std::move(weights)}};
+  return options;
+}
+
+TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
+  const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
+                                                       {fault_kind::restore_backup, 0},
+                                                       {fault_kind::disk_rollback, 0},
+                                                       {fault_kind::clone, 0}};
+  sweep(under(intensity::rough, disks_stay), 40, [](const cluster_options& how) {
+    simulated_cluster cluster{how, counter_service};
+    writers clients{cluster};
+    cluster.run_safety_phase();
+    clients.end();
+    cluster.run_liveness_phase();
+    if (!all_lead(cluster)) cluster.world().fail("a node does not serve after healing");
+    cluster.advance(6s);  // Lets the requests in flight complete or time out.
+    EXPECT_TRUE(agree(cluster));
+    clients.expect_all_at("a");
+  });
+}
+
+TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
+  for (const auto how : {intensity::rough, intensity::brutal})
+    sweep(under(how, {}), 60, [](const cluster_options& with) {
+      simulated_cluster cluster{with, counter_service};
+      writers clients{cluster, 20ms, 500};
+      cluster.run_safety_phase();
+      clients.end();
+      cluster.run_liveness_phase();
+    });
+}
+
+}  // namespace
+}  // namespace understudy

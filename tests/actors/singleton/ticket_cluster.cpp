@@ -1,0 +1,257 @@
+#include "tests/actors/singleton/ticket_cluster.hpp"
+
+#include "actors/active_passive/roles.hpp"
+#include "actors/client/service_client.hpp"
+
+#include <caf/send.hpp>
+
+#include <algorithm>
+#include <set>
+#include <stdexcept>
+
+namespace understudy::test {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+struct desk_state {
+  std::size_t instance_index = 0;
+  std::uint64_t issued = 0;
+  std::size_t deferred = 0;  ///< The number of deferred requests that have no reply yet.
+  bool draining = false;
+};
+using desk_actor = singleton_actor<desk_state>;
+
+void record_start(desk_actor* self, const std::shared_ptr<desk_log>& log) {
+  const auto& options = self->start_context();
+  if (log->failing_starts > 0) {
+    --log->failing_starts;
+    throw std::runtime_error{"the desk is locked"};
+  }
+  auto& state = self->state;
+  state.instance_index = log->instances.size();
+  log->instances.push_back(
+      {options.node->name, log->sim->node(options.node->name).start_count(), options.epoch,
+       options.reason,
+       options.previous_node.is_none() ? "" : options.node->name_of(options.previous_node),
+       log->sim->now(), options.lease});
+  self->attach_functor(
+      [log, instance = state.instance_index] { log->instances[instance].ended = true; });
+}
+
+void issue_ticket(desk_actor* self, desk_log& log, std::uint64_t request, Ticket::Builder ticket) {
+  auto& state = self->state;
+  for (const auto& other : log.instances)
+    if (log.one_epoch_at_a_time && other.epoch > self->start_context().epoch)
+      log.violation = "the instance of epoch " + to_string(self->start_context().epoch) +
+                      " executed a request after that of epoch " + to_string(other.epoch) +
+                      " began";
+  log.executions.push_back({request, state.instance_index});
+  ticket.setRequest(request);
+  ticket.setNumber(++state.issued);
+  ticket.setNode(self->node().name);
+  ticket.setEpoch(self->start_context().epoch.value);
+}
+
+void issue_ticket_later(desk_actor* self, const std::shared_ptr<desk_log>& log,
+                        TakeLater::Reader take_ticket, const pending_request& request) {
+  ++self->state.deferred;
+  self->after(std::chrono::milliseconds{take_ticket.getAfterMillis()},
+              [self, log, request, number = take_ticket.getRequest()] {
+                request.reply<Ticket>(
+                    [&](Ticket::Builder ticket) { issue_ticket(self, *log, number, ticket); });
+                if (--self->state.deferred == 0 && self->state.draining) self->quit();
+              });
+}
+
+caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log) {
+  record_start(self, log);
+  if (log->drains)
+    self->set_exit_handler([self](const caf::exit_msg& exit) {
+      if (exit.reason == caf::exit_reason::kill) return self->quit(exit.reason);
+      self->state.draining = true;
+      if (self->state.deferred == 0) self->quit();
+    });
+  return self->serve_requests(
+      {on_request<Take, Ticket>([self, log](Take::Reader take_ticket, Ticket::Builder ticket) {
+         issue_ticket(self, *log, take_ticket.getRequest(), ticket);
+       }),
+       on_deferred_request<TakeLater>(
+           [self, log](TakeLater::Reader take_ticket, const pending_request& request) {
+             issue_ticket_later(self, log, take_ticket, request);
+           }),
+       on_request<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
+       on_request<Crash, Ticket>(
+           [](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
+}
+
+singleton_config settings_of(const ticket_options& options) {
+  auto config = default_singleton("tickets", timing{});
+  config.uses_lease = options.lease;
+  config.drift_ppm = options.drift_ppm;
+  config.requests_max = options.requests_max;
+  return config;
+}
+
+node_program make_node_program(const ticket_options& options, const singleton_config& settings,
+                               const std::shared_ptr<desk_log>& log) {
+  auto definition = ticket_desk(log);
+  definition.restarts = options.restarts;
+  definition.cooldown = options.cooldown;
+  return [definition, settings](caf::actor_system& system, const node_ptr& node) {
+    return spawn_singleton(system, node, definition, settings);
+  };
+}
+
+}  // namespace
+
+singleton ticket_desk(const std::shared_ptr<desk_log>& log) {
+  return make_singleton<desk_state>("tickets",
+                                    [log](desk_actor* self) { return serve_desk(self, log); });
+}
+
+ticket_cluster::ticket_cluster(const ticket_options& options)
+    : log_(std::make_shared<desk_log>()),
+      settings_(settings_of(options)),
+      sim_({.nodes = options.nodes,
+            .seed = options.seed,
+            .auto_start = false,
+            .restart_delay = 200ms},
+           make_node_program(options, settings_, log_)) {
+  log_->sim = &sim_;
+  log_->one_epoch_at_a_time = options.lease;
+  for (const auto& name : options.nodes) sim_.node(name).start();
+  // Faults that target the leader hit the node of the instance.
+  sim_.set_leader_locator([this] { return instance_node(); });
+}
+
+std::vector<std::size_t> ticket_cluster::live_instances() const {
+  std::vector<std::size_t> found;
+  auto& sim = const_cast<simulation&>(sim_);
+  for (std::size_t i = 0; i < log_->instances.size(); ++i) {
+    const auto& instance = log_->instances[i];
+    if (instance.ended) continue;
+    const auto& node = sim.node(instance.node);
+    const auto context = node.context();
+    if (!context || node.start_count() != instance.node_start_count) continue;
+    if (instance.lease->is_valid(context->ports.clock->now())) found.push_back(i);
+  }
+  return found;
+}
+
+std::string ticket_cluster::instance_node() const {
+  const auto found = live_instances();
+  return found.size() == 1 ? log_->instances[found.front()].node : "";
+}
+
+const desk_log::instance_record& ticket_cluster::current_instance() const {
+  return log_->instances.at(live_instances().at(0));
+}
+
+std::optional<std::string> ticket_cluster::check_single_instance() const {
+  const auto found = live_instances();
+  if (log_->violation) return log_->violation;
+  if (found.size() < 2) return std::nullopt;
+  return "instances run on " + log_->instances[found[0]].node + " and " +
+         log_->instances[found[1]].node + " at once";
+}
+
+bool ticket_cluster::instance_node(const std::string& node, duration limit) {
+  return sim_.run_until([&] { return instance_node() == node; }, limit);
+}
+
+bool ticket_cluster::settles(const std::string& node, duration limit) {
+  const auto end = sim_.now() + limit;
+  auto before = live_instances();
+  auto since = sim_.now();
+  while (sim_.now() < end) {
+    sim_.run_for(5ms);
+    const auto now = live_instances();
+    if (now != before || now.size() != 1 || (!node.empty() && instance_node() != node))
+      since = sim_.now();
+    before = now;
+    if (sim_.now() - since >= 1s) return true;
+  }
+  return false;
+}
+
+void ticket_cluster::request_handover() {
+  auto& at = sim_.node(instance_node());
+  at.call([&] {
+    post(at.context()->registry->find(replica_key("tickets")), active_passive::handover_command{});
+  });
+}
+
+simulated_client& ticket_cluster::client_at(const std::string& node) {
+  auto& client = clients_[node];
+  if (!client)
+    client =
+        std::make_unique<simulated_client>(sim_.node(node), "tickets", 0, singleton_key("tickets"));
+  return *client;
+}
+
+call_result<Ticket> ticket_cluster::take_ticket(const std::string& node) {
+  const auto request = requests_.size();
+  requests_.push_back(client_at(node).call<Take, Ticket>(
+      [&](Take::Builder take_ticket) { take_ticket.setRequest(request); }));
+  return requests_.back();
+}
+
+call_result<Ticket> ticket_cluster::take_ticket_later(const std::string& node,
+                                                      std::chrono::milliseconds after) {
+  const auto request = requests_.size();
+  requests_.push_back(client_at(node).call<TakeLater, Ticket>([&](TakeLater::Builder take_ticket) {
+    take_ticket.setRequest(request);
+    take_ticket.setAfterMillis(static_cast<std::uint32_t>(after.count()));
+  }));
+  return requests_.back();
+}
+
+void ticket_cluster::load(duration interval) {
+  loading_ = true;
+  for (const auto& node : sim_.nodes()) load_from(node, interval);
+}
+
+void ticket_cluster::load_from(const std::string& node, duration interval) {
+  sim_.after(interval, [this, node, interval] {
+    if (!loading_) return;
+    if (!sim_.node(node).paused()) {
+      if (sim_.random().between(0, 3) == 0)
+        (void)take_ticket_later(node, std::chrono::milliseconds{sim_.random().between(0, 199)});
+      else
+        (void)take_ticket(node);
+    }
+    load_from(node, interval);
+  });
+}
+
+std::size_t ticket_cluster::count(outcome_kind kind) const {
+  return static_cast<std::size_t>(
+      std::count_if(requests_.begin(), requests_.end(),
+                    [kind](const auto& each) { return each.outcome() == kind; }));
+}
+
+std::string ticket_cluster::check_outcomes() const {
+  std::map<std::uint64_t, std::vector<std::size_t>> executed;
+  for (const auto& each : log_->executions) executed[each.request].push_back(each.instance_index);
+  for (std::size_t i = 0; i < requests_.size(); ++i) {
+    const auto& request = requests_[i];
+    const auto times = executed.contains(i) ? executed[i].size() : 0;
+    const auto name = "request " + std::to_string(i);
+    if (!request.completed()) return name + " has no outcome";
+    if (times > 1) return name + " was executed " + std::to_string(times) + " times";
+    if (request.outcome() == outcome_kind::rejected && times != 0)
+      return name + " is rejected (" + request.error_message() + "), and was executed";
+    if (!request.done()) continue;
+    if (times != 1) return name + " is done, and was never executed";
+    const auto& executor = log_->instances[executed[i].front()];
+    const auto ticket = request.reply();
+    if (ticket.getRequest() != i) return name + " has the reply to another request";
+    if (ticket.getEpoch() != executor.epoch.value || ticket.getNode() != executor.node.c_str())
+      return name + " was answered by another instance than executed it";
+  }
+  return {};
+}
+
+}  // namespace understudy::test

@@ -1,0 +1,375 @@
+// Unit tests for the verdict that the dashboard and the `status` command share.
+#include "actors/status/node_list.hpp"
+#include "actors/status/readiness.hpp"
+#include "actors/status/verdict.hpp"
+#include "runtime/json/json.hpp"
+
+#include <capnp/message.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <deque>
+
+namespace understudy {
+namespace {
+
+using testing::HasSubstr;
+using testing::StartsWith;
+
+/// A cluster of the nodes a, b and c with the service kv.
+struct Verdict : testing::Test {
+  cluster_config config;
+  cluster_layout layout;
+  cluster_view view;
+  std::deque<capnp::MallocMessageBuilder> messages;
+  std::vector<node_observation> observations{{"a"}, {"b"}, {"c"}};
+
+  Verdict() {
+    config.services.push_back({.name = "kv"});
+    for (const auto& each : observations) config.nodes.emplace_back().name = each.name;
+  }
+  service_config& kv() { return config.services.front(); }
+
+  /// Makes `node` report the replica with the JSON members `replica`. `alive` holds the one-letter
+  /// names of the nodes whose heartbeats reach `node`.
+  message::NodeStatus::Builder report(const std::string& node, std::string_view alive,
+                                      const std::string& replica) {
+    auto status = messages.emplace_back().initRoot<message::NodeStatus>();
+    EXPECT_TRUE(from_json(R"({"services":[{)" + replica + "}]}", status)) << replica;
+    if (!status.getServices()[0].hasName()) status.getServices()[0].setName("kv");
+    auto peers = status.initNodes(alive.find('d') == alive.npos ? 3 : 4);
+    for (unsigned i = 0; i < peers.size(); ++i) {
+      peers[i].setName(std::string(1, "abcd"[i]));
+      peers[i].setState(alive.find("abcd"[i]) == alive.npos ? "suspected" : "alive");
+    }
+    std::ranges::find(observations, node, &node_observation::name)->status = status.asReader();
+    return status;
+  }
+
+  static std::string replica(const std::string& role, const std::string& leader) {
+    return R"("role":")" + role + R"(","leader":")" + leader + '"';
+  }
+  static std::string raft(const std::string& role, const std::string& leader, int epoch = 1,
+                          std::string_view voters = "abc") {
+    std::string members;
+    for (const char each : voters)
+      members +=
+          std::string{members.empty() ? "" : ","} + R"({"kind":"voter","name":")" + each + "\"}";
+    return replica(role, leader) + R"(,"epoch":)" + std::to_string(epoch) + R"(,"members":[)" +
+           members + "]";
+  }
+  void report_healthy_raft() {
+    report("a", "abc", raft("leader", "a"));
+    report("b", "abc", raft("follower", "a"));
+    report("c", "abc", raft("follower", "a"));
+  }
+
+  static std::vector<node_id> ids(std::string_view names) {
+    std::vector<node_id> all;
+    for (const char each : names) all.push_back(node_id_of(std::string(1, each)));
+    return all;
+  }
+  void use_view_of(std::string_view names) {
+    for (const char each : names) view.nodes.push_back({ids({&each, 1})[0], std::string(1, each)});
+  }
+  /// Adds the node d, and puts kv and the metadata group on a, b and c. Returns the assignment of
+  /// kv.
+  assignment& add_fourth_node() {
+    use_view_of("abcd");
+    observations.push_back({"d"});
+    view.placements["_metadata"].partitions = {{.replicas = ids("abc")}};
+    view.placements["kv"] = {.replication_factor = 3, .partitions = {{.replicas = ids("abc")}}};
+    return view.placements["kv"].partitions[0];
+  }
+  std::string node_list(const controller_report* controller) {
+    auto list = messages.emplace_back().initRoot<message::NodeList>();
+    write_node_list(list, view, health(), controller);
+    return to_json(list.asReader());
+  }
+
+  cluster_health health() {
+    layout = layout_of(config);
+    layout.adopt(std::make_shared<const cluster_view>(view));
+    return assess_cluster(layout, observations);
+  }
+  std::string verdict() {
+    const auto first = findings_of(health()).front();
+    return name_of(first.level) + (": " + first.reason) + " | " + first.next_step;
+  }
+};
+
+TEST_F(Verdict, IsHealthyWithAllReplicas) {
+  report_healthy_raft();
+  EXPECT_EQ(verdict(), "healthy: all 3 nodes are up, and every service is available | ");
+}
+
+TEST_F(Verdict, IsUnavailableIfNoNodeResponds) {
+  EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds"));
+}
+
+TEST_F(Verdict, WarnsThatRaftToleratesNoFurtherFailure) {
+  report("b", "bc", raft("leader", "b", 2));
+  report("c", "bc", raft("follower", "b", 2));
+  EXPECT_EQ(verdict(),
+            "degraded: node a is unreachable; one more failure can stop kv | start a, or repair "
+            "the network");
+}
+
+TEST_F(Verdict, IgnoresALeaderThatIsUnreachable) {
+  report("b", "bc", raft("follower", "a"));
+  report("c", "bc", raft("follower", "a"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader | wait"));
+}
+
+TEST_F(Verdict, IgnoresALeaderWithoutAMajority) {
+  report("c", "c", raft("leader", "c"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum, because nodes a and b are "
+                                    "unreachable (2 of 3 are needed) | start a or b"));
+  EXPECT_FALSE(health().services[0].partitions[0].leader);
+}
+
+TEST_F(Verdict, PrefersTheLeaderOfTheHighestEpoch) {
+  report("a", "a", raft("leader", "a", 1));
+  report("b", "bc", raft("leader", "b", 2));
+  report("c", "bc", raft("follower", "b", 2));
+  EXPECT_EQ(health().services[0].partitions[0].leader, 1u);
+  EXPECT_THAT(verdict(), StartsWith("degraded: a receives no heartbeats from b"));
+}
+
+TEST_F(Verdict, TrustsTheFollowersOfALeaderThatOnlySendsHeartbeats) {
+  report("b", "abc", raft("follower", "a"));
+  report("c", "abc", raft("follower", "a"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: node a sends heartbeats, but does not report"));
+}
+
+TEST_F(Verdict, FollowsTheMembersInsteadOfTheConfigurationFile) {
+  report("a", "abd", raft("follower", "d", 2, "abd"));
+  report("b", "abd", raft("follower", "d", 2, "abd"));
+  EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "c was removed, and d has joined";
+}
+
+TEST_F(Verdict, CountsNoReplicaThatHasLostItsDataTowardTheQuorum) {
+  report("a", "abc", raft("leader", "a") + R"(,"reason":"b and c have lost their data")");
+  report("b", "abc", raft("recovering", "a"));
+  report("c", "abc", raft("recovering", "a"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader: b and c have lost their data"));
+}
+
+TEST_F(Verdict, NamesTheNodeForWhichTheBootstrapWaits) {
+  for (const auto* node : {"a", "b"})
+    report(node, "ab", replica("bootstrap", "") + R"(,"reason":"waits for c")");
+  EXPECT_EQ(verdict(),
+            "unavailable: kv has no leader: waits for c | start c, or repair the network");
+}
+
+TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {
+  report_healthy_raft();
+  report("a", "abc", raft("leader", "a") + R"(,"replicas":[{"node":"c","lag_ms":9000}])");
+  EXPECT_THAT(verdict(), StartsWith("degraded: kv is not up to date on c"));
+  report("b", "abc", raft("follower", "a") + R"(,"disk_full":true)");
+  EXPECT_THAT(verdict(), StartsWith("degraded: the disk of b is full"));
+  EXPECT_EQ(findings_of(health()).size(), 2u);
+}
+
+TEST_F(Verdict, DependsOnTheAcknowledgementWithSeveralLeaders) {
+  kv().replication = replication_pattern::leader_leader;
+  report("c", "c", replica("leader", "c"));
+  kv().acknowledge = acknowledgement::async;
+  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable; one more failure"));
+  kv().acknowledge = acknowledgement::quorum;
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum"));
+}
+
+TEST_F(Verdict, DependsOnBothQuorumsWithoutALeader) {
+  kv().replication = replication_pattern::leaderless;
+  report("b", "bc", replica("replica", "b"));
+  report("c", "bc", replica("replica", "c"));
+  EXPECT_THAT(verdict(), HasSubstr("degraded: node a is unreachable; one more failure"));
+  kv().acknowledge = acknowledgement::async;
+  EXPECT_THAT(verdict(), HasSubstr("degraded: node a is unreachable; the other nodes serve"));
+  kv().reads.mode = read_policy::kind::all;
+  EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start a,"));
+}
+
+TEST_F(Verdict, CountsOnlyThePartitionsOnTheUnreachableNode) {
+  kv() = {
+      .name = "kv", .replication = replication_pattern::leaderless, .partitions = 3, .replicas = 1};
+  use_view_of("abc");
+  for (const auto* each : {"a", "b", "c"})
+    view.placements["kv"].partitions.push_back({.replicas = ids(each)});
+  const auto stores = [](const std::string& node, const std::string& partition) {
+    return R"("partitions":3,"per_partition":[{"partition":)" + partition + "," +
+           replica("replica", node) + R"(},{"partition":4000000000}])";
+  };
+  report("b", "bc", stores("b", "1"));
+  report("c", "bc", stores("c", "2"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: 1 of 3 partitions of kv has no quorum, because "
+                                    "node a is unreachable"));
+}
+
+TEST_F(Verdict, NeedsOneNodeForAStatelessService) {
+  kv().replication = replication_pattern::none;
+  report("c", "c", replica("active", ""));
+  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable"));
+  report("c", "c", replica("draining", ""));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
+}
+
+TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
+  config.services.clear();
+  config.singletons.emplace_back().name = "tickets";
+  report("c", "c", R"("name":"tickets",)" + replica("passive", "a"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: no node runs the singleton tickets, because "
+                                    "nodes a and b are unreachable | start a or b"));
+  report("b", "bc", R"("name":"tickets",)" + replica("active", "b"));
+  report("c", "bc", R"("name":"tickets",)" + replica("passive", "b"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: node a is unreachable; one more failure can stop"));
+}
+
+TEST_F(Verdict, NamesTwoActiveNodes) {
+  config.services.clear();
+  config.singletons.emplace_back().name = "tickets";
+  report("a", "a", R"("name":"tickets",)" + replica("active", "a"));
+  for (const auto* node : {"b", "c"})
+    report(node, "bc", R"("name":"tickets",)" + replica(*node == 'b' ? "active" : "passive", "b"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: tickets is active on a and b at once"));
+}
+
+TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {
+  add_fourth_node();
+  report_healthy_raft();
+  EXPECT_EQ(
+      verdict(),
+      "degraded: node d is unreachable; the other nodes serve all requests | start d, or repair "
+      "the network; if d is lost for good, add a node with run --join, and run nodes remove d");
+  view.nodes.back().membership = node_membership::draining;
+  EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "a drained node may be stopped";
+  EXPECT_THAT(node_list(nullptr),
+              HasSubstr(R"("name":"d","state":"unreachable","membership":"drained")"));
+}
+
+TEST_F(Verdict, IsHealthyWhileAReplicaMoves) {
+  kv().replication = replication_pattern::leaderless;
+  add_fourth_node() = {.version = 7,
+                       .replicas = ids("bcd"),
+                       .step = move_step::switching,
+                       .joining = ids("d"),
+                       .leaving = node_id_of("a"),
+                       .retiring = ids("a")};
+  report("a", "abcd", replica("retiring", "b"));
+  for (const auto* node : {"b", "c"})
+    report(node, "abcd", replica("replica", node) + R"(,"replicas":[{"node":"d","lag_ms":9000}])");
+  report("d", "abcd", replica("joining", "b"));
+  EXPECT_EQ(verdict(),
+            "healthy: all 4 nodes are up, and every service is available; 1 replica is moving | ");
+  const controller_report controller{
+      {{.group = "kv", .assignment_version = 6, .percent = 90},
+       {.group = "kv", .assignment_version = 7, .percent = 40, .detail = "b"}}};
+  EXPECT_THAT(node_list(&controller),
+              HasSubstr(R"("from":"a","to":"d","step":"switching","percent":40,"waits_for":"b")"));
+}
+
+TEST_F(Verdict, IsDegradedWithoutTheMajorityOfTheMetadataGroup) {
+  add_fourth_node().replicas = ids("d");
+  report("c", "cd", replica("proxy", "a"));
+  report("d", "cd", raft("leader", "d", 1, "d"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable, so the metadata "
+                                    "group has no majority; joins and moves wait | start a or b"));
+  EXPECT_THAT(verdict(), HasSubstr("recover"));
+  EXPECT_THAT(node_list(nullptr),
+              HasSubstr(R"("controller":"","pause_reason":"joins and moves wait)"));
+}
+
+TEST_F(Verdict, ListsTheTimeUntilARebuildAndUnevenZones) {
+  add_fourth_node();
+  view.rebuild_after_ms = 600'000;
+  const controller_report controller{
+      .absent_ms = {{node_id_of("a"), 1000}, {node_id_of("d"), 2000}}};
+  EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":599000)"));
+  EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":-1}],"moves":[],"notes":[])"))
+      << "d stores nothing";
+  for (auto& each : view.nodes) each.zone = each.name == "a" ? "east" : "west";
+  EXPECT_THAT(node_list(&controller), HasSubstr("zone east is smaller than zone west"));
+}
+
+TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
+  add_fourth_node();
+  view.placements["old"].partitions = {{.replicas = ids("ab")}};
+  view.nodes[0].missing_groups = {"old"};
+  const controller_report controller;
+  EXPECT_THAT(node_list(&controller), HasSubstr("does not run on a, so its moves may wait"));
+  for (auto& each : view.nodes) each.missing_groups = {"old"};
+  EXPECT_THAT(node_list(&controller), HasSubstr("any more; its records stay on a and b"));
+}
+
+/// The readiness of a node that hears the nodes in `alive`.
+struct Readiness : Verdict {
+  node_view view_from(const std::string& node, std::string_view alive,
+                      std::chrono::seconds uptime) {
+    node_view seen{.peers = {},
+                   .services = {},
+                   .uptime = uptime,
+                   .node = node_id_of(node),
+                   .cluster = std::make_shared<const cluster_view>(view)};
+    for (const auto each : ids(alive))
+      seen.peers.push_back({each, "", node_state::alive, 0, "", {}});
+    return seen;
+  }
+};
+
+TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
+  auto& row = add_fourth_node();
+  const auto reason_of = [&](const char* node, const char* alive) {
+    return node_unready_reason(view_from(node, alive, {}), {{"kv"}});
+  };
+  EXPECT_EQ(reason_of("d", "ab"), "");
+  EXPECT_EQ(reason_of("d", "a"), "kv: no majority of the replicas is reachable");
+  row = {.replicas = ids("bcd"),
+         .step = move_step::switching,
+         .joining = ids("d"),
+         .retiring = ids("a")};
+  EXPECT_EQ(reason_of("d", "abc"), "");
+  EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
+}
+
+TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
+  add_fourth_node();
+  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  view.nodes[1].missing_groups = {"kv"};
+  EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+}
+
+TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
+  using std::chrono::seconds;
+  add_fourth_node();
+  const auto waits = [](const node_view& seen) {
+    return !metadata_unready_reason(seen, *timing::profile("lan")).empty();
+  };
+  EXPECT_TRUE(waits(view_from("a", "", seconds{0})));
+  EXPECT_TRUE(waits(view_from("a", "b", seconds{10})));
+  EXPECT_FALSE(waits(view_from("d", "abc", seconds{10})));
+  EXPECT_FALSE(waits(view_from("a", "d", seconds{10})));
+  EXPECT_TRUE(lacks_metadata_majority(view_from("a", "d", seconds{10})));
+  auto late = view_from("a", "b", seconds{60});
+  EXPECT_FALSE(waits(late)) << "the group elects no leader";
+  for (const bool is_caught_up : {false, true}) {
+    late.metadata = make_frame<message::ServiceStatus>({}, [&](auto status) {
+      status.setLeader("b");
+      status.setCaughtUp(is_caught_up);
+    });
+    EXPECT_EQ(waits(late), !is_caught_up);
+  }
+}
+
+TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {
+  auto peers = report("a", "a", raft("leader", "a")).initNodes(10'000);
+  for (unsigned i = 0; i < peers.size(); ++i) {
+    peers[i].setName(std::to_string(i));
+    peers[i].setForeign("yes");
+  }
+  EXPECT_EQ(health().nodes.size(), assessed_nodes_max);
+  EXPECT_EQ(findings_of(health()).size(), 20u);
+}
+
+}  // namespace
+}  // namespace understudy

@@ -1,0 +1,36 @@
+// Tests behavior that is specific to the POSIX disk. tests/runtime/ports has the contract tests for all
+// disks.
+#include "runtime/posix/live_disk.hpp"
+#include "tests/support/temporary_directory.hpp"
+
+#include <gtest/gtest.h>
+
+#include <cstring>
+#include <fstream>
+#include <string_view>
+
+namespace understudy {
+namespace {
+
+std::span<const std::byte> bytes(std::string_view text) {
+  return std::as_bytes(std::span{text.data(), text.size()});
+}
+
+struct LiveDisk : testing::Test {
+  test::temporary_directory home;
+  std::shared_ptr<live_disk> disk = *live_disk::open_directory(home / "data");
+};
+
+TEST_F(LiveDisk, MapsEnospcToDiskFull) {
+  std::ofstream{home / "data/full"}.flush();
+  std::filesystem::remove(home / "data/full");
+  std::filesystem::create_symlink("/dev/full", home / "data/full");
+  auto f = std::move(*disk->open("full", open_mode::read_write));
+  auto written = f->write_at(0, bytes("x"));
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().code, errc::disk_full);
+  EXPECT_NE(written.error().text.find("full"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace understudy

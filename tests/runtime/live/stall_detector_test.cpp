@@ -1,0 +1,135 @@
+// Unit tests for the stall detector, with a manual clock. The tests check which handler the
+// detector reports when the event loop stalls.
+#include "runtime/live/output/live_log_sink.hpp"
+#include "runtime/posix/stall_detector.hpp"
+#include "tests/actors/health/manual_node.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace understudy::test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+struct captured_log_lines final : log_sink {
+  std::vector<std::string> lines;
+  void write(severity level, std::string_view what,
+             std::initializer_list<log_field> fields) override {
+    lines.push_back(format_log_line({}, level, what, fields));
+  }
+};
+
+struct StallDetector : testing::Test {
+  StallDetector() {
+    auto context = std::make_shared<node_context>();
+    context->name = "a";
+    context->ports.clock = time;
+    context->ports.log = log;
+    context->metrics = std::make_shared<understudy::metrics>();
+    node = context;
+    detector.on_loop_iteration(time->now());
+    advance_and_check();
+  }
+  void advance_and_check(duration after = 50ms) {
+    time->move_to(time->now() + after);
+    (void)detector.check(*node);
+  }
+  void check_repeatedly_for(duration length) {
+    for (duration passed{0}; passed < length; passed += 50ms) advance_and_check();
+  }
+
+  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
+  node_ptr node;
+  unsigned aborts = 0;
+  stall_detector detector{[this] { ++aborts; }};
+};
+
+TEST_F(StallDetector, ReportsTheSlowHandler) {
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(1200ms);
+  detector.set_current_handler(nullptr);
+  detector.set_current_handler("Get of kv");
+  detector.set_current_handler(nullptr);
+  detector.on_loop_iteration(time->now());
+  check_repeatedly_for(200ms);
+  ASSERT_EQ(log->lines.size(), 2u);
+  EXPECT_THAT(log->lines[0], HasSubstr("a has been busy with Add of kv for 1"));
+  EXPECT_THAT(log->lines[1], HasSubstr("slow_handler handler=\"Add of kv\" took_ms=1"));
+}
+
+// On a busy machine, the detector's own thread runs late. A short handler that happens to be
+// running at that time must not be reported.
+TEST_F(StallDetector, DoesNotBlameAHandlerForItsOwnDelay) {
+  detector.set_current_handler("Get of kv");
+  advance_and_check();
+  detector.set_current_handler(nullptr);
+  detector.set_current_handler("Add of kv");
+  detector.on_loop_iteration(time->now());
+  advance_and_check(300ms);
+  detector.set_current_handler(nullptr);
+  detector.on_loop_iteration(time->now());
+  advance_and_check(300ms);
+  EXPECT_THAT(log->lines, IsEmpty());
+}
+
+// After SIGSTOP or a suspended virtual machine, the loop has not run, but no handler caused the
+// stall.
+TEST_F(StallDetector, DistinguishesAProcessPauseFromASlowHandler) {
+  advance_and_check(20s);
+  advance_and_check();
+  EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a did not run for 20000 ms")));
+  detector.on_loop_iteration(time->now());
+  detector.set_current_handler("Add of kv");
+  advance_and_check();
+  advance_and_check(700ms);
+  detector.set_current_handler(nullptr);
+  advance_and_check();
+  EXPECT_EQ(log->lines.size(), 1u) << log->lines.back();
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(1200ms);
+  EXPECT_THAT(log->lines.back(), HasSubstr("a has been busy with Add of kv for 1"));
+}
+
+TEST_F(StallDetector, EndsTheProcessWhenOneHandlerReachesTheStallTimeout) {
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(29s);
+  detector.set_current_handler("Add of kv");  // The next invocation starts from zero.
+  check_repeatedly_for(29s);
+  EXPECT_EQ(aborts, 0u);
+  check_repeatedly_for(2s);
+  EXPECT_EQ(aborts, 1u);
+  EXPECT_THAT(log->lines, testing::Contains(HasSubstr("the handler Add of kv has not returned")));
+}
+
+TEST_F(StallDetector, DoesNotEndTheProcessForAPauseASlowDiskOrItsOwnWork) {
+  check_repeatedly_for(40s);
+  detector.set_current_handler("Add of kv");
+  check_repeatedly_for(20s);
+  advance_and_check(60s);
+  {
+    const disk_wait_scope reading;
+    check_repeatedly_for(60s);
+  }
+  check_repeatedly_for(9s);
+  EXPECT_EQ(aborts, 0u);
+  check_repeatedly_for(2s);
+  EXPECT_EQ(aborts, 1u);
+}
+
+// A single loop iteration runs many short handlers.
+TEST_F(StallDetector, ReportsManyShortHandlersWithoutNamingOne) {
+  for (int i = 0; i < 22; ++i) {
+    detector.set_current_handler("Get of kv");
+    advance_and_check();
+    detector.set_current_handler(nullptr);
+  }
+  EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a has been busy with many short handlers for 1")));
+}
+
+}  // namespace
+}  // namespace understudy::test

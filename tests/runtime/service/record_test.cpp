@@ -1,0 +1,231 @@
+// Unit tests for `record` and `records`, the typed access of request handlers to stored records.
+#include <understudy/record.hpp>
+
+#include "tests/runtime/service/map_view.hpp"
+
+#include <gtest/gtest.h>
+
+#include "tests/runtime/service/ledger.capnp.h"
+
+namespace understudy::test {
+namespace {
+
+using ledger::Account;
+
+class Record : public testing::Test {
+ protected:
+  void store(const std::string& key, std::int64_t balance, const std::string& owner = "") {
+    record<Account> account{view, key};
+    account.edit().setBalance(balance);
+    if (!owner.empty()) account.edit().setOwner(owner);
+    account.flush();
+    view.gets = view.puts = 0;
+  }
+  std::int64_t stored(const std::string& key) {
+    record<Account> read{view, key};
+    return read.exists() ? read.read().getBalance() : -1;
+  }
+
+  map_view view;
+};
+
+TEST_F(Record, MissingRecordReadsAsDefaults) {
+  record<Account> r{view, "a"};
+  EXPECT_FALSE(r.exists());
+  EXPECT_EQ(r.read().getBalance(), 0);
+  EXPECT_EQ(r.key(), "a");
+  EXPECT_EQ(r.now_ms(), 1234);
+}
+
+TEST_F(Record, ReadingWritesNothing) {
+  store("a", 5);
+  record<Account> r{view, "a"};
+  EXPECT_EQ(r.read().getBalance(), 5);
+  EXPECT_EQ(r.read().getBalance(), 5);
+  r.flush();
+  EXPECT_EQ(view.puts, 0);
+  EXPECT_EQ(view.gets, 1);
+}
+
+TEST_F(Record, EditStartsFromStoredValue) {
+  store("a", 5, "ada");
+  record<Account> r{view, "a"};
+  r.edit().setBalance(6);
+  EXPECT_EQ(r.read().getBalance(), 6);
+  EXPECT_EQ(r.read().getOwner(), "ada");
+  EXPECT_EQ(stored("a"), 5) << "the edit must not be stored before flush()";
+  r.flush();
+  EXPECT_EQ(stored("a"), 6);
+}
+
+TEST_F(Record, EditTwiceKeepsBothChanges) {
+  record<Account> r{view, "a"};
+  r.edit().setBalance(1);
+  r.edit().setOwner("ada");
+  r.flush();
+  EXPECT_EQ(stored("a"), 1);
+  EXPECT_EQ(view.puts, 1);
+}
+
+TEST_F(Record, EditCreatesRecord) {
+  record<Account> r{view, "a"};
+  r.edit();
+  EXPECT_TRUE(r.exists());
+  r.flush();
+  EXPECT_EQ(stored("a"), 0);
+}
+
+TEST_F(Record, ResetDiscardsStoredValue) {
+  store("a", 5, "ada");
+  record<Account> r{view, "a"};
+  r.reset().setBalance(7);
+  EXPECT_FALSE(r.read().hasOwner());
+  r.flush();
+  EXPECT_EQ(stored("a"), 7);
+  EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "");
+}
+
+TEST_F(Record, ResetDiscardsEarlierEdit) {
+  record<Account> r{view, "a"};
+  r.edit().setOwner("ada");
+  EXPECT_FALSE(r.reset().hasOwner());
+}
+
+TEST_F(Record, EraseRemovesRecordAndPendingEdit) {
+  store("a", 5);
+  record<Account> r{view, "a"};
+  r.edit().setBalance(6);
+  r.erase();
+  EXPECT_FALSE(r.exists());
+  EXPECT_EQ(r.read().getBalance(), 0);
+  r.flush();
+  EXPECT_TRUE(view.records.empty());
+}
+
+TEST_F(Record, EditAfterEraseStartsFromDefaults) {
+  store("a", 5, "ada");
+  record<Account> r{view, "a"};
+  r.erase();
+  EXPECT_FALSE(r.edit().hasOwner());
+  r.flush();
+  EXPECT_EQ(stored("a"), 0);
+}
+
+TEST_F(Record, RemainsUsableAfterFlush) {
+  record<Account> r{view, "a"};
+  r.edit().setBalance(1);
+  r.flush();
+  EXPECT_EQ(r.read().getBalance(), 1);
+  r.edit().setBalance(r.read().getBalance() + 1);
+  r.flush();
+  EXPECT_EQ(stored("a"), 2);
+}
+
+TEST_F(Record, RepeatedReadsOfLargeValueHitNoTraversalLimit) {
+  store("a", 1, std::string(1u << 20, 'o'));
+  record<Account> r{view, "a"};
+  std::size_t sum = 0;
+  for (int i = 0; i < 200; ++i) sum += r.read().getOwner().size();
+  EXPECT_EQ(sum, 200u << 20);
+}
+
+TEST_F(Record, ReadingCorruptValueThrows) {
+  view.records["a"] = std::string(64, '\x5a');
+  record<Account> r{view, "a"};
+  EXPECT_THROW((void)r.read(), kj::Exception);
+}
+
+class Records : public Record {};
+
+TEST_F(Records, ReturnSameObjectForSameKey) {
+  records<Account> all{view};
+  all["a"].edit().setBalance(1);
+  EXPECT_EQ(&all["a"], &all["a"]);
+  EXPECT_EQ(all["a"].read().getBalance(), 1);
+}
+
+TEST_F(Records, PutReplacesOpenRecord) {
+  store("a", 5, "ada");
+  records<Account> all{view};
+  all["a"].edit().setBalance(6);
+  const std::string owner(5000, 'o');
+  all.put("a", 1, [&](Account::Builder fresh) {  // The value exceeds the size hint of 1 word.
+    fresh.setBalance(7);
+    fresh.setOwner(owner);
+  });
+  EXPECT_EQ(all["a"].read().getOwner(), owner);
+  all["a"].edit().setOwner("eve");
+  all.put("a", 4, [](Account::Builder fresh) { fresh.setBalance(8); });
+  all.flush();
+  EXPECT_EQ(stored("a"), 8);
+  EXPECT_FALSE(record<Account>(view, "a").read().hasOwner());
+}
+
+TEST_F(Records, SizeIncludesUnflushedChanges) {
+  store("a", 1);
+  records<Account> all{view};
+  all["b"].edit().setBalance(2);
+  EXPECT_EQ(all.size(), 2u);
+  all["a"].erase();
+  EXPECT_EQ(all.size(), 1u);
+}
+
+TEST_F(Records, ScanIncludesUnflushedChanges) {
+  store("a", 1);
+  records<Account> all{view};
+  all["a"].edit().setBalance(10);
+  all["b"].edit().setBalance(20);
+  std::string scanned;
+  all.scan(0, [&](std::string_view key, Account::Reader account) {
+    scanned += std::string{key} + std::to_string(account.getBalance());
+  });
+  EXPECT_EQ(scanned, "a10b20");
+}
+
+TEST_F(Records, RemainEditableAfterSize) {
+  records<Account> all{view};
+  auto& a = all["a"];
+  a.edit().setBalance(1);
+  EXPECT_EQ(all.size(), 1u);
+  a.edit().setBalance(a.read().getBalance() + 1);
+  all.flush();
+  EXPECT_EQ(stored("a"), 2);
+}
+
+TEST_F(Records, BuilderStaysValidAcrossSizeAndScan) {
+  records<Account> all{view};
+  auto a = all["a"].edit();
+  a.setBalance(1);
+  a.setBalance(static_cast<std::int64_t>(all.size()) + 5);
+  all.scan(0, [](auto, auto) {});
+  a.setOwner("ada");
+  all.flush();
+  EXPECT_EQ(stored("a"), 6);
+  EXPECT_EQ(record<Account>(view, "a").read().getOwner(), "ada");
+}
+
+TEST_F(Records, ClearRemovesAllAndKeepsReferencesValid) {
+  store("a", 1, "ada");
+  records<Account> all{view};
+  auto& a = all["a"];
+  auto& b = all["b"];
+  a.edit().setBalance(5);
+  b.edit().setBalance(5);
+  all.clear();
+  EXPECT_EQ(all.size(), 0u);
+  EXPECT_FALSE(a.exists());
+  EXPECT_FALSE(a.edit().hasOwner());
+  all.flush();
+  EXPECT_EQ(stored("a"), 0);
+  EXPECT_EQ(stored("b"), -1);
+}
+
+TEST_F(Record, StoresOnlyTheDataThatItStillRefersTo) {
+  store("a", 1, std::string(100'000, 'x'));
+  store("a", 2, "ann");
+  store("b", 2, "ann");
+  EXPECT_EQ(view.records.at("a"), view.records.at("b"));
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -1,0 +1,515 @@
+// Tests the sync journal with several change logs on one simulated disk.
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
+#include "tests/runtime/storage/log/log_harness.hpp"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+
+namespace understudy::test {
+namespace {
+
+class recorded_events final : public log_sink {
+ public:
+  void write(severity, std::string_view text, std::initializer_list<log_field>) override {
+    all += std::string{text} + "\n";
+  }
+  std::string all;
+};
+
+/// One change log, and what the log must and may contain after a crash.
+struct modelled_log {
+  std::string directory;
+  std::unique_ptr<change_log> log = {};
+  std::vector<std::string> entries = {};
+  std::set<std::pair<std::uint64_t, std::string>> ever_appended = {};
+  std::uint64_t durable = 0;
+  std::uint64_t durable_vote = 0;
+  bool has_failed = false;
+};
+
+/// The logs and the journal of one node. Opening a log compares the log with its model.
+class journaled_node {
+ public:
+  explicit journaled_node(std::uint64_t seed = 1)
+      : image(sim::random_stream{seed}), random(std::make_shared<sim::random_stream>(~seed)) {
+    for (const auto* name : {"0", "1", "2"}) logs.push_back({std::string{"kv/"} + name + "/log"});
+    boot();
+  }
+  /// Drops the queued jobs, which own the journal, which in turn owns the executor.
+  ~journaled_node() {
+    logs.clear();
+    jobs->drop_all();
+  }
+
+  bool open(modelled_log& one) {
+    auto opened = open_segmented_log(disk, jobs, time, one.directory, options);
+    one.log = opened ? std::move(*opened) : nullptr;
+    if (!one.log) {
+      EXPECT_NE(opened.error().code, errc::corrupted) << opened.error().text;
+      return false;
+    }
+    if (!compare(one)) one.log.reset();
+    if (!one.log) return false;
+    one.has_failed = false;
+    one.log->attach(owner, {[&one](log_index index) { one.durable = index.value; },
+                            [&one](const failure&) { one.has_failed = true; }});
+    return true;
+  }
+  bool open_all() {
+    return std::ranges::all_of(logs, [this](modelled_log& each) { return open(each); });
+  }
+  /// Opens all logs, and writes until the journal has files.
+  void start() {
+    ASSERT_TRUE(open_all());
+    run();
+    write_to_all();
+    ASSERT_EQ(journal_files().size(), 2u);
+  }
+  void append(modelled_log& one, std::size_t bytes = 40) {
+    if (!one.log) return;
+    auto text = std::to_string(++appended_);
+    text.resize(bytes + text.size(), '.');
+    one.entries.push_back(text);
+    one.ever_appended.emplace(one.entries.size(), text);
+    one.log->append({one.log->last_index().next(), {1}, bytes_of(text)}, {});
+  }
+  void write_to_all(int rounds = 1) {
+    for (int i = 0; i < rounds; ++i) {
+      for (auto& each : logs) append(each);
+      run();
+    }
+  }
+  void run_lane(lane where) {
+    jobs->run_one(where);
+    time->advance({});
+  }
+  void run() {
+    while (jobs->waiting(lane::log) + jobs->waiting(lane::sync) + jobs->waiting(lane::bulk) > 0)
+      for (const auto each : {lane::log, lane::sync, lane::bulk}) run_lane(each);
+  }
+  /// Stops a log and deletes its files, as the partition manager does after a move.
+  void remove(modelled_log& one) {
+    one.log.reset();
+    (void)acquire_directory(disk, one.directory);
+    for (const auto& name : image.list(one.directory))
+      ASSERT_TRUE(image.remove(one.directory + "/" + name));
+    image.sync_directory(one.directory);
+    one = {one.directory};
+  }
+
+  void kill() {
+    for (auto& each : logs) each.log.reset();
+    jobs->drop_all();
+    access->close();
+    image.heal();
+    boot();
+  }
+  void lose_power() {
+    kill();
+    image.lose_unsynced();
+  }
+
+  std::vector<std::string> journal_files() const { return image.list(journal_directory); }
+  std::string first_journal_file() const { return "_journal/" + journal_files().at(0); }
+  std::string first_segment(const modelled_log& one) const {
+    return one.directory + "/" + image.list(one.directory).at(0);
+  }
+  std::size_t journaled_writes() const {
+    std::size_t count = 0;
+    for (const auto& name : journal_files()) {
+      auto bytes = read_whole_file(*disk, "_journal/" + name, SIZE_MAX);
+      count += decode_journal_file(std::as_bytes(std::span{*bytes}), *segment_name::parse(name))
+                   ->writes.size();
+    }
+    return count;
+  }
+  std::uint64_t syncs_of(const std::function<void()>& action) const {
+    const auto before = image.stats().syncs;
+    action();
+    return image.stats().syncs - before;
+  }
+
+  sim::disk_image image;
+  std::shared_ptr<sim::random_stream> random;
+  std::shared_ptr<sim::disk_access> access;
+  std::shared_ptr<understudy::disk> disk;
+  std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
+  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<recorded_events> events = std::make_shared<recorded_events>();
+  log_options options{.segment_bytes = 8192, .cache_bytes = 1024};
+  std::deque<modelled_log> logs;
+
+ private:
+  void boot() {
+    access = std::make_shared<sim::disk_access>(image);
+    disk = sim::make_disk_port(access);
+    ports used;
+    used.clock = time;
+    used.random = random;
+    used.disk = disk;
+    used.executor = jobs;
+    used.log = events;
+    // Each of the two files holds 15 small batches.
+    options.journal = std::make_shared<sync_journal>(
+        used, nullptr, journal_options{.bytes = 16384, .saved_syncs_min = 1});
+  }
+
+  /// Checks an opened log, and adopts its content. Returns false if the log is unreadable.
+  static bool compare(modelled_log& one) {
+    auto& log = *one.log;
+    auto found = one.entries;
+    found.resize(log.first_index().value - 1);
+    const auto read = log.replay(log.first_index(), log.last_index(), [&](const log_entry& entry) {
+      EXPECT_TRUE(one.ever_appended.contains({entry.index.value, std::string{*entry.bytes}}))
+          << one.directory << " holds a foreign entry " << entry.index.value;
+      found.emplace_back(*entry.bytes);
+    });
+    if (!read) return false;
+    const auto durable = static_cast<std::ptrdiff_t>(one.durable);
+    EXPECT_TRUE(found.size() >= one.durable &&
+                std::equal(found.begin(), found.begin() + durable, one.entries.begin()))
+        << one.directory << " has lost one of its " << one.durable << " durable entries";
+    EXPECT_GE(log.vote().epoch.value, one.durable_vote);
+    one.entries = std::move(found);
+    one.durable = one.entries.size();
+    return true;
+  }
+
+  caf::actor owner = new_owner();
+  std::uint64_t appended_ = 0;
+};
+
+class SyncJournal : public testing::Test, public journaled_node {};
+
+/// Runs `scenario` on fresh nodes, whose disks lose different unsynced writes.
+void for_many_disks(const std::function<void(journaled_node&)>& scenario) {
+  for (std::uint64_t seed = 1; seed <= 20 && !testing::Test::HasFailure(); ++seed) {
+    journaled_node node{seed};
+    node.start();
+    scenario(node);
+  }
+}
+
+TEST_F(SyncJournal, OneSyncServesAllWaitingLogs) {
+  start();
+  EXPECT_EQ(syncs_of([this] { write_to_all(); }), 1u);
+  for (const auto& each : logs) EXPECT_EQ(each.durable, 2u);
+}
+
+TEST_F(SyncJournal, SingleAndLargeWritesSyncTheirOwnSegments) {
+  options.segment_bytes = 1u << 20;
+  start();
+  append(logs[0]);
+  EXPECT_EQ(syncs_of([this] { run(); }), 1u);
+  EXPECT_EQ(journaled_writes(), 0u);
+  append(logs[0], 300'000);
+  append(logs[1]);
+  append(logs[2]);
+  EXPECT_EQ(syncs_of([this] { run(); }), 2u);
+  EXPECT_EQ(journaled_writes(), 2u);
+}
+
+TEST_F(SyncJournal, OneLogCreatesNoJournal) {
+  ASSERT_TRUE(open(logs[0]));
+  write_to_all(100);
+  EXPECT_EQ(logs[0].durable, 100u);
+  EXPECT_FALSE(image.is_directory(journal_directory));
+}
+
+TEST_F(SyncJournal, DurableEntriesSurviveAPowerLoss) {
+  for_many_disks([](journaled_node& node) {
+    node.write_to_all(5);
+    node.lose_power();
+    EXPECT_TRUE(node.open_all());
+  });
+}
+
+TEST_F(SyncJournal, ACheckpointSyncsTheSegmentsBeforeAFileIsReused) {
+  for_many_disks([](journaled_node& node) {
+    node.write_to_all(40);
+    EXPECT_LT(node.journaled_writes(), 60u);
+    node.lose_power();
+    EXPECT_TRUE(node.open_all());
+  });
+}
+
+TEST_F(SyncJournal, WritesContinueWhileACheckpointHangs) {
+  start();
+  for (int round = 0; round < 40; ++round) {
+    for (auto& each : logs) append(each);
+    run_lane(lane::log);
+  }
+  EXPECT_EQ(logs[2].durable, 41u);
+  lose_power();
+  EXPECT_TRUE(open_all());
+}
+
+TEST_F(SyncJournal, AnOrderlyStopEmptiesTheJournal) {
+  start();
+  write_to_all(3);
+  for (auto& each : logs) each.log.reset();
+  run();
+  EXPECT_EQ(journaled_writes(), 0u);
+}
+
+TEST_F(SyncJournal, AToolWithoutAJournalObjectReplaysTheJournal) {
+  for_many_disks([](journaled_node& node) {
+    node.write_to_all(5);
+    node.lose_power();
+    node.options.journal = nullptr;
+    EXPECT_TRUE(node.open_all());
+    EXPECT_TRUE(node.journal_files().empty());
+  });
+}
+
+TEST_F(SyncJournal, ReplayDoesNotOverwriteWhatFollowsACut) {
+  start();
+  write_to_all();
+  // Damage the second entry, so that reopening the log cuts the entry off.
+  ASSERT_TRUE(image.corrupt_byte(first_segment(logs[0]), segment_header_bytes + 96 + 60));
+  logs[0].durable = 1;
+  ASSERT_TRUE(open(logs[0]));
+  ASSERT_EQ(logs[0].entries.size(), 1u);
+  append(logs[0]);
+  run_lane(lane::log);
+  ASSERT_EQ(logs[0].durable, 2u);
+  lose_power();
+  EXPECT_TRUE(open_all());
+}
+
+// scylladb/scylladb#16752. The clock stands still, so the new segments even get the old names.
+TEST_F(SyncJournal, ReplayBringsBackNothingOfADeletedLog) {
+  for (const bool is_created_again : {false, true})
+    for_many_disks([is_created_again](journaled_node& node) {
+      node.write_to_all(5);
+      node.remove(node.logs[0]);
+      if (is_created_again) {
+        ASSERT_TRUE(node.open(node.logs[0]));
+        node.append(node.logs[0]);
+        node.run_lane(lane::bulk);
+        node.run_lane(lane::log);
+      }
+      node.lose_power();
+      ASSERT_TRUE(node.open_all());
+      EXPECT_EQ(node.logs[0].entries.size(), is_created_again ? 1u : 0u);
+    });
+}
+
+TEST_F(SyncJournal, ReplayLeavesTheSegmentsOfAnotherReplicaAlone) {
+  journaled_node other{2};
+  other.time->advance(std::chrono::seconds{1});
+  other.start();
+  other.write_to_all(5);
+  start();
+  write_to_all(5);
+  kill();
+  auto mixed = other.image.back_up();
+  std::erase_if(mixed, [](const auto& file) { return file.first.starts_with("_journal/"); });
+  for (const auto& [path, content] : image.back_up())
+    if (path.starts_with("_journal/")) mixed[path] = content;
+  other.kill();
+  other.image.restore(mixed, true);
+  EXPECT_TRUE(other.open_all());
+}
+
+TEST_F(SyncJournal, ACopiedDirectoryIsCompleteAndStillCountsAsACopy) {
+  for_many_disks([](journaled_node& node) {
+    node.write_to_all(70);  // The header of the second segment goes through the journal.
+    node.lose_power();
+    node.image.restore(node.image.back_up(), true);
+    ASSERT_TRUE(node.open_all());
+    EXPECT_TRUE(*is_log_copied(*node.disk, node.logs[0].directory));
+  });
+}
+
+// scylladb/scylladb#3847: replay skipped corrupted parts of the commit log silently.
+TEST_F(SyncJournal, ADamagedJournalMakesEveryLogCountAsACopy) {
+  for (std::uint64_t operations = 0;; ++operations) {
+    journaled_node node;
+    node.start();
+    node.write_to_all(20);
+    node.kill();
+    ASSERT_TRUE(node.image.corrupt_byte("_journal/" + node.journal_files().at(1), 512 + 100));
+    node.access->fail_after(operations);
+    const bool was_finished = static_cast<bool>(node.options.journal->flush(""));
+    node.lose_power();
+    ASSERT_TRUE(node.open_all());
+    for (const auto& each : node.logs) ASSERT_TRUE(*is_log_copied(*node.disk, each.directory));
+    if (!was_finished) continue;
+    EXPECT_NE(node.events->all.find("the sync journal is damaged"), std::string::npos);
+    node.write_to_all();
+    EXPECT_FALSE(*is_log_copied(*node.disk, node.logs[0].directory));
+    return;
+  }
+}
+
+TEST_F(SyncJournal, AFaultyReadDoesNotDiscardTheJournal) {
+  start();
+  write_to_all(5);
+  lose_power();
+  image.flip_bits_on_read();
+  EXPECT_FALSE(open(logs[0]));
+  image.heal();
+  EXPECT_TRUE(open_all());
+}
+
+TEST_F(SyncJournal, AFailedSyncFailsItsWritesAndEndsTheUseOfTheFiles) {
+  start();
+  write_to_all(3);
+  const auto old_files = journal_files();
+  append(logs[0]);
+  append(logs[1]);
+  image.fail_syncs();
+  run();
+  image.heal();
+  EXPECT_TRUE(logs[0].has_failed && logs[1].has_failed);
+  EXPECT_EQ(logs[0].durable, 4u);
+  ASSERT_TRUE(open(logs[0]) && open(logs[1]));
+  run();
+  write_to_all(3);
+  EXPECT_NE(journal_files(), old_files);
+  lose_power();
+  EXPECT_TRUE(open_all());
+}
+
+TEST_F(SyncJournal, TheJournalKeepsTheWritesOfASegmentWhoseSyncHasFailed) {
+  for_many_disks([](journaled_node& node) {
+    node.write_to_all(5);
+    node.append(node.logs[0]);
+    node.image.fail_syncs();
+    node.run();
+    node.image.heal();
+    ASSERT_TRUE(node.logs[0].has_failed);
+    node.write_to_all(40);
+    node.lose_power();
+    EXPECT_TRUE(node.open_all());
+  });
+}
+
+TEST_F(SyncJournal, WithoutSpaceForTheJournalEachLogSyncsItself) {
+  ASSERT_TRUE(open_all());
+  run();
+  image.capacity(image.used_bytes() + 10'000);
+  write_to_all(10);
+  EXPECT_TRUE(journal_files().empty());
+  EXPECT_EQ(logs[0].durable, 10u);
+  image.heal();
+  write_to_all(20);
+  EXPECT_GT(journaled_writes(), 0u);
+}
+
+TEST_F(SyncJournal, ReplayNeedsNoFreeSpace) {
+  start();
+  write_to_all(5);
+  lose_power();
+  image.capacity(1);
+  EXPECT_TRUE(open_all());
+}
+
+TEST_F(SyncJournal, ADeletedJournalIsNotWrittenAfterTheLogsAreReopened) {
+  for_many_disks([](journaled_node& node) {
+    for (const auto& name : node.journal_files())
+      ASSERT_TRUE(node.image.remove("_journal/" + name));
+    node.image.sync_directory(journal_directory);
+    node.options.journal->abandon_files();
+    ASSERT_TRUE(node.open_all());
+    node.run();
+    node.write_to_all(5);
+    node.lose_power();
+    EXPECT_TRUE(node.open_all());
+  });
+}
+
+TEST_F(SyncJournal, APowerLossAtAnyDiskOperationLosesNoDurableEntry) {
+  for (std::uint64_t operations = 0; !HasFailure(); ++operations) {
+    SCOPED_TRACE(operations);
+    journaled_node node{operations};
+    node.options.segment_bytes = 2048;
+    node.access->fail_after(operations);
+    node.open_all();
+    node.run();
+    node.write_to_all(35);
+    node.open(node.logs[1]);
+    node.write_to_all(3);
+    const bool was_finished = node.access->begin_operation() != nullptr;
+    node.lose_power();
+    node.access->fail_after(operations % 50);
+    node.open_all();
+    node.lose_power();
+    EXPECT_TRUE(node.open_all());
+    EXPECT_EQ(node.events->all.find("damaged"), std::string::npos);
+    if (was_finished) return;
+  }
+}
+
+/// Applies random operations, disk faults and crashes to a node.
+class random_journal_run : journaled_node {
+ public:
+  using journaled_node::journaled_node;
+
+  void play() {
+    options.segment_bytes = pick(300, 6000);
+    for (int life = 0; life < 4 && !testing::Test::HasFailure(); ++life) {
+      ASSERT_TRUE(open_all());
+      for (auto steps = pick(1, 250); steps > 0; --steps) act(logs[pick(0, logs.size() - 1)]);
+      do {
+        access->fail_after(pick(0, 30));
+        write_to_all();
+        pick(0, 2) == 0 ? kill() : lose_power();
+        access->fail_after(pick(0, 40));
+        open_all();
+      } while (pick(0, 2) == 0);
+      pick(0, 2) == 0 ? kill() : lose_power();
+    }
+    ASSERT_TRUE(open_all());
+    EXPECT_EQ(events->all.find("damaged"), std::string::npos);
+  }
+
+ private:
+  std::uint64_t pick(std::uint64_t low, std::uint64_t high) { return random->between(low, high); }
+
+  void act(modelled_log& one) {
+    const auto choice = pick(0, 99);
+    if (!one.log || one.has_failed || choice < 1) return (void)open(one);
+    if (choice < 40) return append(one, pick(0, 30) == 0 ? 5000 : pick(0, 300));
+    if (choice < 52) return write_to_all();
+    if (choice < 65) return run_lane(lane::log);
+    if (choice < 69) return run_lane(lane::sync);
+    if (choice < 79) return run_lane(lane::bulk);
+    if (choice < 82) return truncate(one);
+    if (choice < 85) return vote(one);
+    if (choice < 88) return one.log->compact(one.log->synced_index(), {.bytes = 0});
+    if (choice < 89) return one.log.reset();
+    if (choice < 90) return remove(one);
+    if (choice < 91) return image.fail_syncs(0.3);
+    if (choice < 92) return image.fail_writes(0.3);
+    if (choice < 93) return image.capacity(image.used_bytes() + pick(1, 10'000));
+    image.heal();
+    time->advance(std::chrono::seconds{1});
+  }
+  void truncate(modelled_log& one) {
+    const auto last = pick(one.log->first_index().value - 1, one.log->last_index().value);
+    one.log->truncate_after({last});
+    one.entries.resize(last);
+    one.durable = std::min(one.durable, last);
+  }
+  static void vote(modelled_log& one) {
+    const auto next = one.log->vote().epoch.next();
+    one.log->store_vote({next, {}}, [&one, next] { one.durable_vote = next.value; });
+  }
+};
+
+TEST(SyncJournalProperty, RecoversAllDurableEntriesAndOnlyAppendedEntries) {
+  const auto* only = std::getenv("UNDERSTUDY_SEED");
+  const std::uint64_t first = only != nullptr ? std::strtoull(only, nullptr, 10) : 1;
+  for (auto seed = first; seed <= (only != nullptr ? first : 500) && !HasFailure(); ++seed) {
+    SCOPED_TRACE("UNDERSTUDY_SEED=" + std::to_string(seed));
+    random_journal_run{seed}.play();
+  }
+}
+
+}  // namespace
+}  // namespace understudy::test

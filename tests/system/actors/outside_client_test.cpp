@@ -1,0 +1,422 @@
+// Tests understudy::client against real processes of tally_program, and against scripted servers
+// for the responses that a real node does not give on demand.
+#include <understudy/client.hpp>
+
+#include "runtime/net/client/responses.hpp"
+#include "tests/support/secure_cluster.hpp"
+#include "tests/system/actors/tally.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <csignal>
+#include <future>
+#include <thread>
+
+namespace understudy::test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+using testing::Not;
+
+const bool runs_tally_program = ::setenv("UNDERSTUDY_KV", TALLY_PROGRAM, 1) == 0;
+
+const client_options patient{.timeout = 60s, .attempt_timeout = 1s};
+const ref<tally::counter> visits{"visits"};
+
+auto amount(std::int64_t value, std::uint16_t delay_ms = 0) {
+  return [value, delay_ms](tally::Add::Builder add) {
+    add.setAmount(value);
+    add.setDelayMillis(delay_ms);
+  };
+}
+
+/// Returns the reply's value, or -1 after a test failure.
+std::int64_t value_of(const call_result<tally::Count>& result) {
+  EXPECT_TRUE(result.wait().done()) << result.error_message();
+  return result.done() ? result.reply().getValue() : -1;
+}
+
+template <class Reply>
+std::string rejection_of(const call_result<Reply>& result) {
+  EXPECT_TRUE(result.wait().rejected()) << result.error_message();
+  return result.error_message();
+}
+
+struct started_cluster : process_cluster {
+  explicit started_cluster(std::vector<std::string> names = {"a", "b", "c"},
+                           std::string service = "")
+      : process_cluster(std::move(names), "", std::move(service), "lan") {
+    start_all();
+    if (!wait_until_ready()) throw std::runtime_error{"not ready: " + output("a")};
+  }
+  /// Returns a client that tries the node `first` first.
+  client client_of(const std::string& first) const {
+    std::vector<std::string> addresses{"127.0.0.1:" + std::to_string(admin_port(first))};
+    for (const auto& each : nodes())
+      if (each != first) addresses.push_back("127.0.0.1:" + std::to_string(admin_port(each)));
+    return client::from_addresses(addresses, patient);
+  }
+};
+
+/// Collects what the client's thread reports.
+struct reports {
+  std::function<void(const std::string&)> sink() {
+    return [this](const std::string& line) {
+      const std::lock_guard lock{mutex};
+      text += line + "\n";
+    };
+  }
+  auto watcher() {
+    return [add = sink()](const update<tally::Count>& now) {
+      add((now.is_stale() ? "stale " : "fresh ") +
+          (now.exists() ? std::to_string(now.state().getValue()) : "absent"));
+    };
+  }
+  testing::AssertionResult receive(const std::string& part) {
+    const auto snapshot = [this] {
+      const std::lock_guard lock{mutex};
+      return text;
+    };
+    if (eventually([&] { return snapshot().find(part) != std::string::npos; }))
+      return testing::AssertionSuccess();
+    return testing::AssertionFailure() << snapshot();
+  }
+
+  std::mutex mutex;
+  std::string text;
+};
+
+/// Answers one request per connection with the next of `responses`, then closes the connection. An
+/// empty response closes the connection without an answer.
+class scripted_server {
+ public:
+  explicit scripted_server(std::vector<std::string> responses) {
+    sockaddr_in at{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
+    socklen_t size = sizeof at;
+    auto* generic = reinterpret_cast<sockaddr*>(&at);
+    if (::bind(listener_.get(), generic, size) != 0 || ::listen(listener_.get(), 8) != 0 ||
+        ::getsockname(listener_.get(), generic, &size) != 0)
+      throw std::runtime_error{"cannot listen"};
+    address = "127.0.0.1:" + std::to_string(ntohs(at.sin_port));
+    thread_ = std::thread([this, script = std::move(responses)] {
+      for (const auto& response : script) {
+        const owned_socket peer{::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC)};
+        if (peer.get() < 0) break;
+        auto& request = received_.emplace_back();
+        for (std::string part; !(part = receive_raw(peer)).empty();)
+          if ((request += part).ends_with(request.starts_with("GET") ? "\r\n\r\n" : "}")) break;
+        send_raw(peer, response);
+      }
+    });
+  }
+  ~scripted_server() { requests(); }
+
+  /// Stops the server and returns the requests.
+  std::vector<std::string> requests() {
+    ::shutdown(listener_.get(), SHUT_RDWR);
+    if (thread_.joinable()) thread_.join();
+    return received_;
+  }
+
+  std::string address;
+
+ private:
+  owned_socket listener_{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  std::vector<std::string> received_;
+  std::thread thread_;
+};
+
+std::string json_response(int status, const std::string& body) {
+  return serialize_http(http_response{status, body});
+}
+
+std::string directory_response(const std::string& replication) {
+  return json_response(200, R"({"services":[{"name":"kv","requests":["Add"],"replication":")" +
+                                replication + "\"}]}");
+}
+
+call_result<tally::Count> add_at(const scripted_server& server,
+                                 const submit_options& options = {}) {
+  return client::from_addresses({server.address}, {.timeout = 60s})
+      .call<tally::Add, tally::Count>(service_ref{"kv"}, amount(1), options)
+      .wait();
+}
+
+TEST(OutsideClient, CallsReadsAndRejects) {
+  const started_cluster cluster{{"a"}};
+  client outside{cluster.config_file(), patient};
+  EXPECT_FALSE(outside.read(visits).wait().exists());
+  constexpr std::int64_t beyond_double = (std::int64_t{1} << 62) + 1;
+  const auto added =
+      outside.call<tally::Add>(visits, amount(beyond_double), {.idempotency_key = 7});
+  EXPECT_EQ(value_of(added), beyond_double);
+  EXPECT_EQ(
+      value_of(outside.call<tally::Add>(visits, amount(beyond_double), {.idempotency_key = 7})),
+      beyond_double);
+  EXPECT_FALSE(added.index().is_none());
+  const auto local = outside.read(
+      visits, {.reads = {.mode = read_policy::kind::local, .min_index = added.index()}});
+  EXPECT_EQ(value_of(local), beyond_double);
+  EXPECT_EQ(value_of(outside.call<tally::Get>(visits)), beyond_double);
+  const auto echoed = outside.call<tally::Echo, tally::Echo>(
+      service_ref{"kv"}, [](auto echo) { echo.setName("\"1234567890123456789\\"); });
+  EXPECT_STREQ(echoed.wait().reply().getName().cStr(), "\"1234567890123456789\\");
+
+  EXPECT_TRUE(outside.call<tally::Add>(visits, amount(-1)).wait().handler_failed());
+  rejection_of(outside.call<tally::Add>(visits, amount(1), {.read_only = true}));
+  EXPECT_THAT(rejection_of(outside.call<tally::Reset>(visits)),
+              HasSubstr("no public request Reset"));
+  EXPECT_THAT(rejection_of(outside.read(ref<tally::safe>{"x"})), HasSubstr("is private"));
+  struct unlisted : tally::counter {};
+  EXPECT_THAT(rejection_of(outside.read(ref<unlisted>{"x"})),
+              HasSubstr("unlisted is not an entity"));
+  EXPECT_THAT(rejection_of(outside.read(ref<tally::counter>{""})), HasSubstr("must not be empty"));
+  EXPECT_THAT(
+      rejection_of(outside.call<tally::Echo>(visits, [](auto echo) { echo.initName(1u << 20); })),
+      HasSubstr("the limit is"));
+  EXPECT_TRUE(outside.call<tally::Reset>(ref<tally::safe>{"x"}).wait().done());
+
+  for (const std::string& key :
+       std::vector<std::string>{"a/b", "/", ".", "..", "-", "a b+c", "%2F", "?x=#&", "a\r\nb",
+                                "Zo\xc3\xab", "a/+ &=%"}) {
+    const auto result = outside.call<tally::Echo>(ref<tally::counter>{key}).wait();
+    ASSERT_TRUE(result.done()) << key << ": " << result.error_message();
+    const auto bytes = result.reply().getBytes().asChars();
+    EXPECT_EQ(std::string(bytes.begin(), bytes.size()), key);
+    EXPECT_EQ(value_of(outside.call<tally::Add>(ref<tally::counter>{key}, amount(1))), 1) << key;
+  }
+}
+
+TEST(OutsideClient, ExecutesEachCallOnceAndKeepsWatchingWhenTheLeaderIsKilled) {
+  started_cluster cluster;
+  const auto leader = cluster.wait_for_leader();
+  reports seen;
+  auto outside = cluster.client_of(leader);
+  outside.watch(visits, seen.watcher());
+  ASSERT_TRUE(seen.receive("fresh absent"));
+  std::mutex mutex;
+  std::vector<call_result<tally::Count>> calls;
+  std::vector<std::thread> threads;
+  for (int i = 0; i < 4; ++i)
+    threads.emplace_back([&] {
+      for (int n = 0; n < 500; ++n) {
+        const auto started = outside.call<tally::Add>(visits, amount(1));
+        const std::lock_guard lock{mutex};
+        calls.push_back(started);
+      }
+    });
+  for (auto& each : threads) each.join();
+  calls[500].wait();
+  cluster.kill_hard(leader);
+
+  std::set<std::int64_t> replies;
+  for (const auto& each : calls) replies.insert(value_of(each));
+  EXPECT_EQ(replies.size(), 2000u);
+  EXPECT_EQ(value_of(outside.read(visits)), 2000);
+  EXPECT_TRUE(seen.receive("stale"));
+  EXPECT_TRUE(seen.receive("fresh 2000"));
+}
+
+TEST(OutsideClient, LearnsTheOtherNodesFromItsOnlySeed) {
+  started_cluster cluster;
+  auto caller =
+      client::from_addresses({"127.0.0.1:" + std::to_string(cluster.admin_port("a"))}, patient);
+  EXPECT_EQ(value_of(caller.call<tally::Add>(visits, amount(1))), 1);
+  cluster.kill_hard("a");
+  EXPECT_EQ(value_of(caller.call<tally::Add>(visits, amount(1))), 2);
+}
+
+TEST(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
+  const started_cluster cluster;
+  const auto leader = cluster.wait_for_leader();
+  auto outside = cluster.client_of(leader);
+  ASSERT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), 1);
+  cluster.signal(leader, SIGSTOP);
+  EXPECT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), 2);
+  cluster.signal(leader, SIGCONT);
+  EXPECT_EQ(value_of(cluster.client_of(leader).call<tally::Add>(visits, amount(1))), 3);
+}
+
+TEST(OutsideClient, NeverResendsAWriteWithLeaderLeader) {
+  started_cluster cluster{{"a", "b", "c"}, "replication = \"leader-leader\"\n"};
+  auto outside = cluster.client_of("a");
+  const auto slow = outside.call<tally::Add>(ref<tally::counter>{"slow"}, amount(1, 60'000));
+  ASSERT_TRUE(
+      eventually([&] { return cluster.output("a").find("adding to slow") != std::string::npos; }));
+  cluster.kill_hard("a");
+  EXPECT_EQ(slow.wait().outcome(), outcome_kind::unknown);
+
+  const auto next = cluster.client_of("a").call<tally::Add>(visits, amount(1)).wait();
+  EXPECT_EQ(value_of(next), 1);
+  EXPECT_EQ(value_of(cluster.client_of("c").read(visits,
+                                                 {.reads = {.min_vector = next.session_token()}})),
+            1);
+  EXPECT_THAT(cluster.output("b") + cluster.output("c"), HasSubstr("adding to visits"));
+  EXPECT_THAT(cluster.output("b") + cluster.output("c"), Not(HasSubstr("adding to slow")));
+}
+
+TEST(OutsideClient, LogsInOverTls) {
+  const secure_cluster cluster{{"a"}};
+  reports errors;
+  client shop{cluster.config_file(),
+              {.timeout = 60s, .secret = cluster.secrets.at("shop"), .on_error = errors.sink()}};
+  const ref<tally::counter> hats{"shop:hats"};
+  for (int i = 1; i <= 3; ++i) EXPECT_EQ(value_of(shop.call<tally::Add>(hats, amount(1))), i);
+  EXPECT_THAT(rejection_of(shop.read(visits)), HasSubstr("check the rights of shop"));
+  shop.watch(visits, [](tally::Count::Reader) {});
+  EXPECT_TRUE(errors.receive("cannot watch counter"));
+  shop.watch(hats, errors.watcher());
+  EXPECT_TRUE(errors.receive("fresh 3"));
+
+  client intruder{cluster.config_file(), {.timeout = 60s, .secret = "wrong-secret"}};
+  EXPECT_THAT(rejection_of(intruder.read(hats)),
+              testing::AllOf(Not(HasSubstr("wrong-secret")), Not(HasSubstr("timed out"))));
+  EXPECT_THROW((client{cluster.config_file(), {.secret = "a\r\nb"}}), std::invalid_argument);
+}
+
+TEST(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
+  const process_cluster cluster;
+  reports seen;
+  client outside{cluster.config_file(), {.timeout = 300ms}};
+  EXPECT_THAT(rejection_of(outside.call<tally::Add>(visits, amount(1))), HasSubstr(" 300 ms"));
+  outside.watch(visits, seen.watcher());
+  EXPECT_TRUE(seen.receive("stale absent"));
+}
+
+TEST(OutsideClient, SurvivesCallbacksThatWaitOrDestroyTheClient) {
+  process_cluster cluster{{"a"}};
+  reports errors;
+  auto outside = std::make_unique<client>(cluster.config_file(),
+                                          client_options{.timeout = 1h, .on_error = errors.sink()});
+  const auto pending = outside->call<tally::Add>(visits, amount(1));
+  outside->watch(visits, [pending](const update<tally::Count>&) { pending.wait(); });
+  EXPECT_TRUE(errors.receive("a callback threw an exception: wait() would block"));
+  const auto started = std::make_shared<std::promise<void>>();
+  outside->watch(visits, [&outside, started](const update<tally::Count>&) {
+    started->get_future().wait();
+    outside.reset();
+  });
+  started->set_value();
+  EXPECT_THAT(rejection_of(pending), HasSubstr("the client has stopped"));
+}
+
+TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
+  const process_cluster cluster;
+  std::promise<void> is_blocked;
+  std::promise<void> may_continue;
+  client outside{cluster.config_file(), {.timeout = 400ms, .attempt_timeout = 200ms}};
+  outside.watch(visits, [&](const update<tally::Count>&) {
+    is_blocked.set_value();
+    may_continue.get_future().wait();
+  });
+  is_blocked.get_future().wait();
+  const auto queued = outside.call<tally::Add>(visits, amount(1));
+  EXPECT_FALSE(eventually([&] { return queued.completed(); }, 250ms));
+  may_continue.set_value();
+  EXPECT_THAT(rejection_of(queued), HasSubstr("in the client's queue"));
+}
+
+TEST(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
+  const process_cluster cluster;
+  std::promise<void> has_started;
+  std::atomic<bool> has_cancelled{false};
+  client outside{cluster.config_file()};
+  const auto watch = outside.watch(visits, [&](const update<tally::Count>&) {
+    has_started.set_value();
+    EXPECT_FALSE(eventually([&] { return has_cancelled.load(); }, 100ms));
+  });
+  has_started.get_future().wait();
+  watch.cancel();
+  has_cancelled = true;
+  for (int i = 0; i < 300; ++i) outside.watch(visits, [](const update<tally::Count>&) {}).cancel();
+}
+
+TEST(OutsideClient, BoundsItsQueueAndCompletesAllCallsInTheDestructor) {
+  const process_cluster cluster;
+  std::vector<call_result<tally::Echo>> calls;
+  {
+    client outside{cluster.config_file(), {.timeout = 1h}};
+    const std::string text(1'000'000, 'x');
+    while (calls.size() < 200 && (calls.empty() || !calls.back().completed()))
+      calls.push_back(outside.call<tally::Echo>(visits, [&](auto echo) { echo.setName(text); }));
+    EXPECT_THAT(calls.back().error_message(), HasSubstr("queue is full"));
+  }
+  for (const auto& each : calls) EXPECT_TRUE(each.rejected());
+}
+
+TEST(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
+  const auto refusal =
+      json_response(422, R"({"outcome":"rejected","reason":"failed","text":"no"})");
+  scripted_server server{{directory_response("leader-follower"), "", refusal}};
+  const auto result = add_at(server);
+  EXPECT_EQ(result.outcome(), outcome_kind::unknown);
+  EXPECT_FALSE(result.handler_failed());
+  const auto requests = server.requests();
+  ASSERT_EQ(requests.size(), 3u);
+  EXPECT_THAT(requests[1], HasSubstr("Idempotency-Key"));
+  EXPECT_EQ(requests[1], requests[2]);
+}
+
+TEST(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
+  const auto busy = json_response(503, R"({"outcome":"rejected","reason":"overloaded","text":""})");
+  const auto reply = json_response(200, R"({"value":5,"newField":[1]})");
+  for (const auto* replication : {"none", "leaderless"})
+    for (const auto& doubt :
+         {std::string{}, reply.substr(0, reply.size() - 3), json_response(502, "Bad Gateway")}) {
+      scripted_server server{{directory_response(replication), busy, doubt, reply}};
+      EXPECT_EQ(add_at(server).outcome(), outcome_kind::unknown);
+      EXPECT_EQ(server.requests().size(), 3u);
+    }
+  scripted_server server{{directory_response("none"), busy, reply}};
+  EXPECT_EQ(value_of(add_at(server, {.idempotency_key = 7})), 5);
+  EXPECT_THAT(server.requests().back(), Not(HasSubstr("Idempotency-Key")));
+}
+
+TEST(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {
+  const http_headers headers{{"Understudy-Index", "12"}, {"Understudy-Age-Ms", "30"}};
+  scripted_server server{{directory_response("leader-follower"),
+                          serialize_http(http_response{.body = "{}", .headers = headers})}};
+  const auto result = add_at(server, {.reads = {.mode = read_policy::kind::bounded,
+                                                .staleness = 50ms,
+                                                .min_index = log_index{9}}});
+  EXPECT_EQ(result.index(), log_index{12});
+  EXPECT_EQ(result.age(), 30ms);
+  EXPECT_THAT(server.requests().back(), HasSubstr("/kv/Add?after=9&reads=50ms "));
+}
+
+TEST(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
+  const auto directory = json_response(
+      200,
+      std::string{
+          R"({"services":[{"name":"kv","entities":[{"name":"c","public_state":true,"class":")"} +
+          typeid(tally::counter).name() + "\"}]}]}");
+  const auto stream = [](const char* events) {
+    return serialize_http(http_response{200, events, "text/event-stream"});
+  };
+  scripted_server first{
+      {directory,
+       stream("data: {\"value\":1}\n\nevent: stale\ndata: {}\n\ndata: {\"value\":2}\n\n")}};
+  scripted_server second{{stream("data: {\"value\":3}\n\n")}};
+  reports seen;
+  auto outside = client::from_addresses({first.address, second.address}, {.timeout = 1h});
+  outside.watch(visits, seen.watcher());
+  EXPECT_TRUE(seen.receive("fresh 1\nstale 1\nfresh 3\n"));
+}
+
+TEST(OutsideClient, ParsesEventsThatArriveByteByByte) {
+  outside::event_parser parser;
+  std::string parsed;
+  for (const char& each : std::string_view{
+           "retry: 5\n\n:\n\ndata: 1\r\ndata:2\r\n\r\nevent: stale\ndata: {}\n\ndata: cut\n"}) {
+    const auto events = parser.parse({&each, 1});
+    for (const auto& event : *events) parsed += event.name + "=" + event.data + ";";
+  }
+  EXPECT_EQ(parsed, "=1\n2;stale={};");
+  EXPECT_FALSE(parser.parse(std::string(outside::response_bytes_max + 1, 'x')));
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -1,0 +1,39 @@
+#pragma once
+/// The entities that tally_program.cpp hosts and that outside_client_test.cpp calls.
+
+#include <understudy/entity.hpp>
+
+#include <cstdio>
+#include <poll.h>
+
+#include "tests/system/actors/tally.capnp.h"
+
+namespace tally {
+
+struct counter : understudy::entity<Count> {
+  using requests = understudy::list<Add, Get, Echo>;
+  using messages = understudy::list<Reset>;
+  static constexpr bool public_state = true;
+
+  /// Logs each execution to stderr, so that a test can count the executions on all nodes.
+  void on(Add::Reader add, Count::Builder reply) {
+    if (add.getAmount() < 0) throw understudy::rejected{"the amount is negative"};
+    std::fprintf(stderr, "adding to %s\n", key().c_str());
+    ::poll(nullptr, 0, add.getDelayMillis());
+    edit().setValue(read().getValue() + add.getAmount());
+    reply.setValue(read().getValue());
+  }
+  void on(Get::Reader, Count::Builder reply) const { reply.setValue(read().getValue()); }
+  void on(Echo::Reader, Echo::Builder reply) const {
+    reply.setBytes(kj::StringPtr{key().c_str(), key().size()}.asBytes());
+  }
+  void on(Reset::Reader) { erase(); }
+};
+
+/// An entity whose state is private.
+struct safe : understudy::entity<Count> {
+  using requests = understudy::list<Reset>;
+  void on(Reset::Reader) { erase(); }
+};
+
+}  // namespace tally

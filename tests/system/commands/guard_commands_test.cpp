@@ -1,0 +1,66 @@
+// Tests the command line of the guard program by running real processes. An invalid node name or
+// file name must produce an error message and a nonzero exit code.
+#include "tests/support/program.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <fstream>
+
+namespace {
+
+using testing::HasSubstr;
+
+struct GuardCommands : testing::Test {
+  GuardCommands() {
+    std::ofstream{file} << "[cluster]\nname = \"web\"\n[vip]\naddresses = [\"10.0.0.100/24\"]\n"
+                           "[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\n"
+                           "admin = \"127.0.0.1:1\"\ndata = \"a\"\ninterface = \"e0\"\n"
+                           "[[node]]\nname = \"b\"\naddress = \"127.0.0.1:7102\"\ndata = \"b\"\n"
+                           "interface = \"e0\"\n";
+  }
+  test::run_result run(const std::vector<std::string>& arguments) {
+    return test::run(GUARD_PROGRAM, arguments);
+  }
+
+  test::temporary_directory directory;
+  std::string file = directory.path() + "/web.toml";
+};
+
+TEST_F(GuardCommands, CheckAcceptsValidConfiguration) {
+  const auto checked = run({"check", "--config", file});
+  EXPECT_EQ(checked.code, 0);
+  EXPECT_EQ(checked.output, file + " is valid: 10.0.0.100/24 on one of the nodes a, b\n");
+}
+
+TEST_F(GuardCommands, ReportUnknownOrUnreachableNode) {
+  for (const auto& arguments :
+       std::vector<std::vector<std::string>>{{"maintenance", "--config", file, "--node", "x", "on"},
+                                             {"run", "--config", file, "--node", "x"}}) {
+    const auto unknown_node = run(arguments);
+    EXPECT_EQ(unknown_node.code, 2) << arguments[0];
+    EXPECT_EQ(unknown_node.output, file + ": there is no node x; it has a, b\n");
+  }
+  const auto without_admin = run({"maintenance", "--config", file, "--node", "b", "on"});
+  EXPECT_EQ(without_admin.code, 2);
+  EXPECT_THAT(without_admin.output, HasSubstr("node b has no admin address"));
+  const auto down = run({"maintenance", "--config", file, "--node", "a", "on"});
+  EXPECT_EQ(down.code, 1);
+  EXPECT_THAT(down.output, HasSubstr("a: "));
+}
+
+TEST_F(GuardCommands, PreferConfigOptionThenEnvironmentThenDefaultFile) {
+  const auto file_of = [&](const std::vector<std::string>& arguments) {
+    const auto text = run(arguments).output;
+    return std::string{text.begin(), std::ranges::find(text, ':')};
+  };
+  ::unsetenv("UNDERSTUDY_CONFIG");
+  EXPECT_EQ(file_of({"check"}), "guard.toml");
+  ::setenv("UNDERSTUDY_CONFIG", "variable.toml", 1);
+  EXPECT_EQ(file_of({"check"}), "variable.toml");
+  EXPECT_EQ(file_of({"check", "--config", "option.toml"}), "option.toml");
+  ::unsetenv("UNDERSTUDY_CONFIG");
+}
+
+}  // namespace

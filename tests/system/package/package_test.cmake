@@ -1,0 +1,71 @@
+# Installs the build, then builds a copy of apps/starter outside the source tree, as a user would. Runs the
+# project's service, tests and `lab compare` program, and checks the compiler's errors for mistakes.cpp.
+set(prefix ${BUILD}/package/installed)
+set(shop ${BUILD}/package/shop)
+
+function(run)
+  execute_process(COMMAND ${ARGN} WORKING_DIRECTORY ${shop} RESULT_VARIABLE result OUTPUT_VARIABLE output
+                  ERROR_VARIABLE output)
+  if(NOT result EQUAL 0)
+    message(FATAL_ERROR "${ARGN}\n${output}")
+  endif()
+  set(output "${output}" PARENT_SCOPE)
+endfunction()
+
+file(REMOVE_RECURSE ${prefix} ${shop})
+file(COPY ${SOURCE}/apps/starter/ DESTINATION ${shop} PATTERN build EXCLUDE PATTERN data EXCLUDE)
+
+run(${CMAKE_COMMAND} --install ${BUILD} --prefix ${prefix})
+run(${CMAKE_COMMAND} -DCOMPILER=${COMPILER} -DPREFIX=${prefix} -DWORK=${BUILD}/package/headers
+    -P ${SOURCE}/tests/system/package/check_headers.cmake)
+set(flags)
+if(SANITIZE)
+  set(flags "-fsanitize=${SANITIZE}")
+endif()
+set(make ${CMAKE_COMMAND} -E env CXX=${COMPILER} CXXFLAGS=${flags} UNDERSTUDY_SEEDS=3
+         make PREFIX=${prefix} BUILD_TYPE=${BUILD_TYPE})
+run(${make} shop test lab)
+if(NOT output MATCHES "leader-follower quorum, active-active +[0-9]")
+  message(FATAL_ERROR "no table:\n${output}")
+endif()
+
+execute_process(COMMAND ${CMAKE_COMMAND} -E env LC_ALL=C ${COMPILER} -std=c++20 -fsyntax-only -I${prefix}/include -I.
+                        -Ibuild/schemas ${SOURCE}/tests/system/package/mistakes.cpp
+                WORKING_DIRECTORY ${shop} OUTPUT_VARIABLE told ERROR_VARIABLE told)
+set(expected_errors
+    "an entity has no data members"
+    "the class lists a message M, but has no public member function"
+    "the receiver does not list this message"
+    "the class receives nothing"
+    "does not list that answer"
+    "only a plain actor can reply later with a responder"
+    "a handler returns void and is not a coroutine"
+    "the second parameter of a handler is Reply::Builder"
+    "Reply must be the reply type of the receiver's handler"
+    "only an entity receives an answer"
+    "list structs of a Cap'n Proto schema"
+    "a const handler is a read and cannot call edit"
+    "take a Reader and return a new list"
+    "a handler names the types of its parameters"
+    "a handler is not 'mutable'"
+    "a handler of one record needs a function before it")
+foreach(text IN LISTS expected_errors)
+  if(NOT told MATCHES " error: [^\n]*${text}")
+    message(FATAL_ERROR "the compiler does not say \"${text}\":\n${told}")
+  endif()
+endforeach()
+string(REGEX MATCHALL ": error: " errors "${told}")
+list(LENGTH errors error_count)
+list(LENGTH expected_errors mistake_count)
+if(NOT error_count EQUAL mistake_count)
+  message(FATAL_ERROR "${mistake_count} mistakes cause ${error_count} errors:\n${told}")
+endif()
+
+# Exit code 1 means that no node is running. Exit code 2 would mean an invalid configuration file.
+execute_process(COMMAND build/shop status --config shop.toml WORKING_DIRECTORY ${shop} RESULT_VARIABLE result
+                OUTPUT_VARIABLE told ERROR_VARIABLE told)
+if(NOT result EQUAL 1)
+  message(FATAL_ERROR "shop.toml: ${told}")
+endif()
+run(build/shop --version)
+message(STATUS "the shop was built outside of the tree, version ${output}")

@@ -1,0 +1,281 @@
+// Tests logins and rights with real processes: over the Redis port, over HTTP, and from the command
+// line.
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/posix/live_disk.hpp"
+#include "tests/support/secure_cluster.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+namespace understudy::test {
+namespace {
+
+using testing::AllOf;
+using testing::EndsWith;
+using testing::HasSubstr;
+using testing::Not;
+using testing::StartsWith;
+
+/// Executes a kv command over HTTP. `arguments` is the content of a JSON array.
+std::string call_kv(const secure_cluster& cluster, const std::string& headers,
+                    const std::string& arguments) {
+  return cluster.https("POST /api/v1/services/kv/Command", headers,
+                       "{\"arguments\":[" + arguments + "]}");
+}
+
+/// Sets an environment variable for the commands that run during this object's lifetime.
+struct scoped_variable {
+  scoped_variable(const char* key, const std::string& value) : name(key) {
+    ::setenv(name, value.c_str(), 1);
+  }
+  ~scoped_variable() { ::unsetenv(name); }
+  const char* name;
+};
+
+TEST(Users, LogInToRedisBySecretOrCertificate) {
+  const secure_cluster cluster{{"a"}};
+  const auto client = cluster.redis();
+  EXPECT_EQ(client->run("GET k"), "-NOAUTH Authentication required.");
+  EXPECT_THAT(client->run("AUTH " + cluster.secrets.at("admin") + " admin"),
+              StartsWith("-WRONGPASS"));
+  EXPECT_EQ(client->run("AUTH " + cluster.secrets.at("writer")), "+OK");
+  EXPECT_EQ(client->run("SET k 1"), "+OK");
+  EXPECT_EQ(client->run("RESET"), "+RESET");
+  EXPECT_THAT(client->run("SET k 2"), StartsWith("-NOAUTH"));
+
+  tls_client certified{cluster.redis_port("a"),
+                       credentials_in(cluster.authority.issue_user("shop"))};
+  EXPECT_EQ(certified.run("SET shop:1 1"), "+OK");
+  EXPECT_THAT(certified.run("SET k 1"), StartsWith("-NOPERM"));
+  // Neither an unknown user's certificate nor a node's certificate is a login.
+  for (const auto& files : {cluster.authority.issue_user("eve"), cluster.authority.issue_node("z")})
+    EXPECT_THAT(tls_client(cluster.redis_port("a"), credentials_in(files)).run("GET k"),
+                StartsWith("-NOAUTH"));
+  tls_client forged{
+      cluster.redis_port("a"), [&] {
+        auto files = value_or_throw(read_tls_files(test_authority{}.issue_user("admin")));
+        files.authorities = value_or_throw(read_pem_file(cluster.authority.ca_file()));
+        return value_or_throw(tls_credentials::for_client(files));
+      }()};
+  EXPECT_EQ(forged.run("GET k"), "");
+
+  EXPECT_TRUE(cluster.logs("the unknown user eve"));
+  EXPECT_TRUE(cluster.logs("no DNS name of the form USER.user.test"));
+  EXPECT_THAT(cluster.output("a"),
+              AllOf(HasSubstr("login_failed"), Not(HasSubstr(cluster.secrets.at("admin")))));
+}
+
+TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
+  const secure_cluster cluster{{"a"}};
+  EXPECT_THAT(cluster.https("GET /healthz"), StartsWith("200"));
+  for (const std::string path : {"/", "/metrics", "/api/v1/status", "/unknown", "/healthz/../"}) {
+    EXPECT_THAT(cluster.https("GET " + path),
+                AllOf(StartsWith("401"), HasSubstr("WWW-Authenticate: Basic")));
+    EXPECT_THAT(cluster.https("GET " + path, cluster.bearer("shop")), StartsWith("403"));
+  }
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("reader")),
+              HasSubstr(R"(denied_total{protocol="http",reason="not_permitted"} 5)"));
+  EXPECT_THAT(cluster.https("GET /", "Authorization: Bearer " + std::string(64, '0') + "\r\n"),
+              StartsWith("401"));
+  const auto certificate = credentials_in(cluster.authority.issue_user("reader"));
+  EXPECT_THAT(cluster.https("GET /api/v1/status", "", "", "a", certificate), StartsWith("200"));
+  for (const std::string path : {"leaders/kv", "services/kv/members", "new"})
+    EXPECT_THAT(cluster.https("POST /api/v1/" + path, cluster.bearer("writer"), "{}"),
+                StartsWith("403"));
+
+  // The node refuses the request without waiting for the body.
+  tls_client client{cluster.admin_port("a"), cluster.anonymous};
+  client.send("POST /api/v1/services/kv/Command HTTP/1.1\r\nContent-Length: 999999\r\n\r\n");
+  EXPECT_THAT(client.read_to_end(), StartsWith("HTTP/1.1 401"));
+}
+
+TEST(Users, NeedTheRoleReadToLearnWhyANodeIsNotReady) {
+  secure_cluster cluster{{"a", "b"}};
+  cluster.kill_hard("b");
+  EXPECT_TRUE(eventually([&] {
+    return cluster.https("GET /readyz", cluster.bearer("reader")).find("cannot reach b at") !=
+           std::string::npos;
+  }));
+  for (const auto& login : {std::string{}, cluster.bearer("shop")})
+    EXPECT_THAT(cluster.https("GET /readyz", login),
+                AllOf(StartsWith("503"), EndsWith("the reason needs the role read\"}")));
+}
+
+TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
+  const secure_cluster cluster{{"a"}};
+  const auto response_to = [&](const std::string& requests) {
+    tls_client client{cluster.admin_port("a"), cluster.anonymous};
+    client.send(requests);
+    return client.read_to_end();
+  };
+  const std::string probe = "GET /healthz HTTP/1.1\r\n\r\n";
+  EXPECT_EQ(response_to(probe + probe).rfind("HTTP/1.1 200"), 0u) << "one probe per connection";
+  const auto by_name = "GET /api/v1/status HTTP/1.1\r\nHost: lb.example.com\r\n" +
+                       cluster.bearer("admin") + "Connection: close\r\n";
+  EXPECT_THAT(response_to(by_name + "\r\n"), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(response_to(by_name + "Origin: https://other.example.com\r\n\r\n"),
+              StartsWith("HTTP/1.1 403"));
+  EXPECT_THAT(cluster.https("POST /api/v1/leaders/kv", cluster.bearer("admin"),
+                            R"({"node":")" + std::string(1024, 'x') + R"(","node":"a"})"),
+              StartsWith("413"));
+
+  for (int i = 0; i < 3; ++i) EXPECT_THAT(cluster.redis()->run("*11"), StartsWith("-"));
+  std::filesystem::resize_file(cluster.users_file(), 0);
+  EXPECT_TRUE(cluster.logs("is empty; copy the users file again"));
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")), StartsWith("200"));
+  const auto log = cluster.output("a");
+  EXPECT_THAT(log, HasSubstr("redis_protocol_error"));
+  EXPECT_EQ(log.find("redis_protocol_error"), log.rfind("redis_protocol_error"));
+}
+
+TEST(Users, AreLimitedToTheirRoleAndPrefixesOverHttp) {
+  const secure_cluster cluster{{"a"}, "anonymous = \"read\"\n"};
+  const auto shop = cluster.bearer("shop");
+  EXPECT_THAT(call_kv(cluster, shop, R"("SET","shop:1","x")"), StartsWith("200"));
+  for (const std::string arguments :
+       {R"("GET","k")", R"("MGET","shop:1","k")", R"("KEYS","shop:*")", R"("FLUSHALL")"})
+    EXPECT_THAT(call_kv(cluster, shop, arguments), StartsWith("403")) << arguments;
+  EXPECT_THAT(cluster.https("POST /api/v1/services/kv/Transaction", shop,
+                            R"({"commands":[{"arguments":["GET","shop:1"]},)"
+                            R"({"arguments":["FLUSHALL"]}]})"),
+              StartsWith("403"));
+  EXPECT_THAT(call_kv(cluster, cluster.bearer("reader"), R"("DEL","shop:1")"), StartsWith("403"));
+  EXPECT_THAT(call_kv(cluster, "", R"("DEL","shop:1")"), StartsWith("401"));
+  EXPECT_THAT(call_kv(cluster, "", R"("GET","shop:1")"), EndsWith(R"({"bulk":"x"})"));
+  EXPECT_THAT(cluster.redis()->run("DEL shop:1"), StartsWith("-NOPERM"));
+  EXPECT_EQ(cluster.redis()->run("EXISTS shop:1"), ":1");
+
+  const auto increment = [&](const std::string& user) {
+    return call_kv(cluster, cluster.bearer(user) + "Idempotency-Key: same\r\n",
+                   R"("INCR","cart:")");
+  };
+  const auto first = increment("writer");
+  const auto body = first.substr(first.find('{'));
+  EXPECT_THAT(increment("shop"), AllOf(StartsWith("200"), Not(EndsWith(body))));
+  EXPECT_THAT(increment("writer"), EndsWith(body));
+}
+
+// redis/redis#15673: the rights to keys were not checked again at EXEC.
+TEST(Users, LoseRightsAndConnectionsWhenTheFileChanges) {
+  const secure_cluster cluster{{"a"}};
+  const auto shop = cluster.redis("shop"), reader = cluster.redis("reader");
+  const auto old_writer = cluster.redis("writer");
+  EXPECT_EQ(shop->run("MULTI"), "+OK");
+  EXPECT_EQ(shop->run("SET shop:1 x"), "+QUEUED");
+  EXPECT_EQ(shop->run("SET cart:1 x"), "+QUEUED");
+  cluster.replace_in(cluster.users_file(), ", \"cart:\"", "");
+  const auto new_secret = cluster.users("rotate writer");
+  cluster.users("remove reader");
+  EXPECT_EQ(reader->read_to_end(), "") << "an idle connection of a removed user is closed";
+  EXPECT_THAT(shop->run("EXEC"), StartsWith("-NOPERM"));
+  EXPECT_EQ(old_writer->run("EXISTS shop:1 cart:1"), ":0");
+
+  const auto new_writer = cluster.redis();
+  EXPECT_EQ(new_writer->run("AUTH writer " + new_secret), "+OK");
+  cluster.users("retire writer");
+  EXPECT_EQ(old_writer->read_to_end(), "");
+  EXPECT_THAT(cluster.https("GET /", cluster.bearer("writer")), StartsWith("401"));
+
+  std::ofstream{cluster.users_file(), std::ios::app} << "oops = " << new_secret << "\n";
+  EXPECT_TRUE(cluster.logs("the previous users stay in effect"));
+  EXPECT_EQ(new_writer->run("SET k 1"), "+OK");
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")),
+              HasSubstr("understudy_users_file_rejected 1"));
+}
+
+TEST(Users, ReachANodeThatHasJoinedWithOnlyAToken) {
+  secure_cluster cluster{{"a", "b", "c"}};
+  const auto path = [&](const std::string& name) { return cluster.directory() + "/" + name; };
+  const auto logs_in = [&](const std::string& node, const std::string& user) {
+    return cluster.https("GET /metrics", cluster.bearer(user), "", node).starts_with("200");
+  };
+  const auto stored_users = [&](const std::string& node) {
+    const auto storage = live_disk::open_read_only(path(node));
+    const auto view = storage ? load_view(**storage) : storage.error();
+    return view ? (*view).users.text : "";
+  };
+  const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("admin")};
+  std::string token;
+  ASSERT_TRUE(eventually([&] {
+    const auto created = cluster.command("a", "nodes token");
+    token = created.output.substr(created.output.rfind('\n', created.output.size() - 2) + 1);
+    return created.code == 0;
+  })) << token;
+  cluster.set_environment("d", {{"UNDERSTUDY_JOIN_TOKEN", token}});
+  cluster.set_environment("e", {{"UNDERSTUDY_JOIN_TOKEN", token}});
+  std::filesystem::copy_file(cluster.users_file(), path("old.toml"));
+  cluster.join("d", "a");
+  ASSERT_TRUE(eventually([&] { return logs_in("d", "reader"); })) << cluster.output("d");
+  EXPECT_THAT(cluster.https("GET /metrics", "", "", "d"), StartsWith("401"));
+  EXPECT_THAT(cluster.https("GET /api/v1/view", cluster.bearer("reader")),
+              AllOf(StartsWith("200"), Not(HasSubstr("sha256"))));
+
+  cluster.users("remove reader");
+  EXPECT_TRUE(eventually([&] { return !logs_in("d", "reader"); }));
+  cluster.kill_hard("d");
+  cluster.secrets["late"] = cluster.users("add late --role read");
+  ASSERT_TRUE(eventually([&] { return stored_users("a").find("late") != std::string::npos; }));
+  const auto reloads_at_d = [&] { return cluster.output("d").rfind("reloaded the users"); };
+  const auto last_reload = reloads_at_d();
+  cluster.start("d");
+  EXPECT_TRUE(eventually([&] { return logs_in("d", "late"); }));
+  EXPECT_EQ(reloads_at_d(), last_reload) << "the node must fetch the users before it starts";
+
+  cluster.join("e", "a", {"--users", path("old.toml")});
+  EXPECT_TRUE(eventually([&] {
+    return cluster.https("GET /api/v1/status", cluster.bearer("admin"), "", "e")
+               .find(R"("other_users_from")") != std::string::npos;
+  }));
+  EXPECT_TRUE(eventually([&] {
+    return cluster.command("a", "status").output.find("the users file of e differs") !=
+           std::string::npos;
+  }));
+
+  // The node needs neither another node nor a file, and the old file has not undone the removal.
+  for (const auto& node : cluster.nodes()) cluster.kill_hard(node);
+  std::filesystem::remove(cluster.users_file());
+  cluster.start("d");
+  EXPECT_TRUE(eventually([&] { return logs_in("d", "writer"); })) << cluster.output("d");
+  EXPECT_FALSE(logs_in("d", "reader"));
+}
+
+TEST(Users, OperateTheClusterFromTheCommandLine) {
+  const secure_cluster cluster{{"a", "b"}};
+  EXPECT_EQ(std::filesystem::status(cluster.users_file()).permissions(),
+            std::filesystem::perms{0600});
+  for (const auto* words : {"status", "members list", "lead --node a"}) {
+    const auto refused = cluster.command("a", words);
+    EXPECT_EQ(refused.code, 1);
+    EXPECT_THAT(refused.output, HasSubstr("set UNDERSTUDY_SECRET_FILE")) << words;
+  }
+  EXPECT_THAT(cluster.command("a", "status").output, StartsWith("access denied: "));
+  {
+    const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("writer")};
+    EXPECT_EQ(cluster.command("a", "status").code, 0);
+    EXPECT_EQ(cluster.command("a", R"(call Command '{"arguments":["SET","k","1"]}')").code, 0);
+    for (const auto* words : {"members remove --node b", "backup --to /dev/null"})
+      EXPECT_THAT(cluster.command("a", words).output, HasSubstr("needs the role operate"));
+    const test_authority other;
+    const scoped_variable trust{"UNDERSTUDY_TLS", other.directory()};
+    EXPECT_THAT(cluster.command("a", "status").output, HasSubstr("certificate for a.node.test"));
+  }
+  {
+    const scoped_variable file{"UNDERSTUDY_SECRET_FILE", cluster.secrets.at("admin")};
+    const auto refused = cluster.command("a", "status");
+    EXPECT_EQ(refused.code, 2);
+    EXPECT_THAT(refused.output, Not(HasSubstr(cluster.secrets.at("admin"))));
+  }
+  const scoped_variable certificate{"UNDERSTUDY_TLS", cluster.authority.issue_user("admin")};
+  EXPECT_EQ(cluster.command("a", "members promote --node b").code, 0);
+  EXPECT_TRUE(cluster.logs("audit: admin at 127.0.0.1:"));
+  EXPECT_THAT(cluster.output("a"),
+              HasSubstr(R"(POST /api/v1/services/kv/members {"action":"promote","node":"b"})"));
+  EXPECT_EQ(cluster.command("a", "backup --to /dev/null").code, 0);
+  EXPECT_TRUE(cluster.logs("requests backup"));
+}
+
+}  // namespace
+}  // namespace understudy::test

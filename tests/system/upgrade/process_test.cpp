@@ -1,0 +1,439 @@
+// Runs the recipes of docs/upgrades.md and docs/recovery.md, and the other recipes for lost nodes
+// and disks, with real processes.
+#include "tests/support/process_cluster.hpp"
+#include "tests/support/redis_client.hpp"
+
+#include <gmock/gmock.h>
+
+#include <atomic>
+#include <csignal>
+#include <cstdlib>
+#include <fcntl.h>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <thread>
+#include <unistd.h>
+
+namespace understudy::test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+namespace fs = std::filesystem;
+
+const std::string raft = "acknowledge = \"quorum\"\n";
+const std::string leader_leader = raft + "replication = \"leader-leader\"\n";
+const std::string leaderless = raft + "replication = \"leaderless\"\n";
+
+/// Three running nodes, with the steps that the recipes share.
+class operated_cluster : public process_cluster {
+ public:
+  explicit operated_cluster(const std::string& service, const std::string& extra = "",
+                            bool tls = false)
+      : process_cluster({"a", "b", "c"}, extra, service, "lan") {
+    if (tls) enable_tls();
+    tls_ = tls || tls_from_environment();
+    start_all();
+    EXPECT_TRUE(wait_until_ready()) << output("a");
+    for (const auto& node : nodes())
+      EXPECT_TRUE(eventually([&] { return fs::exists(data(node) / "cluster_id/MANIFEST"); }));
+  }
+
+  fs::path data(const std::string& node) const { return fs::path{directory()} / node; }
+  std::string run(const std::string& node, const std::vector<std::string>& words) const {
+    return redis_client{redis_port(node), 20'000, tls_}.run(words).text;
+  }
+  /// Returns true once `node` reads `value` for the key "x".
+  bool reads(const std::string& node, const std::string& value) const {
+    return eventually([&] { return run(node, {"GET", "x"}) == value; });
+  }
+  /// Writes the key "x", and waits until all running nodes have stored the value.
+  void write_everywhere(const std::string& value) const {
+    const std::string first = running("a") ? "a" : "c";
+    redis_client client{redis_port(first), 20'000, tls_};
+    ASSERT_EQ(client.run({"SET", "x", value}).text, "OK");
+    for (const auto& node : nodes()) {
+      if (!running(node)) continue;
+      ASSERT_TRUE(eventually([&] {
+        return http_post(node, "/api/v1/services/kv/Command?reads=local",
+                         R"({"arguments":["GET","x"]})")
+                   .find('"' + value + '"') != std::string::npos;
+      }));
+    }
+  }
+  void stop(const std::string& node) {
+    signal(node, SIGTERM);
+    EXPECT_EQ(wait_for_exit(node, 30s), 0) << output(node);
+  }
+  void stop_all() {
+    for (const auto& node : nodes())
+      if (running(node)) stop(node);
+  }
+  void start_empty(const std::string& node) {
+    fs::remove_all(data(node));
+    start(node);
+  }
+  /// Repeats a command until the command succeeds.
+  testing::AssertionResult succeeds(const std::string& words) const {
+    command_result last{};
+    if (eventually([&] { return (last = command("a", words)).code == 0; }))
+      return testing::AssertionSuccess();
+    return testing::AssertionFailure() << words << ": " << last.output;
+  }
+  /// Returns true if all nodes are members of the metadata group, and no replica moves.
+  bool has_grown_back() const {
+    const auto list = http_get("a", "/api/v1/nodes");
+    return list.find(R"("moves":[])") != list.npos &&
+           list.find(R"("in_metadata_group":false)") == list.npos;
+  }
+  /// Removes the tables of b and c from the configuration file, and returns the previous content.
+  std::string keep_only_a() const {
+    std::ifstream in{config_file()};
+    std::string all{std::istreambuf_iterator<char>{in}, {}};
+    std::ofstream{config_file()} << all.substr(0, all.find("[[node]]\nname = \"b\""));
+    return all;
+  }
+  /// Runs `recover` with a terminal on which the operator types `answer`.
+  command_result recover_interactively(const std::string& answer) const {
+    const int terminal = ::posix_openpt(O_RDWR | O_NOCTTY);
+    EXPECT_TRUE(::grantpt(terminal) == 0 && ::unlockpt(terminal) == 0);
+    EXPECT_EQ(::write(terminal, answer.data(), answer.size()), std::ssize(answer));
+    auto ran = command("a", std::string{"recover --node a <"} + ::ptsname(terminal));
+    ::close(terminal);
+    return ran;
+  }
+
+ private:
+  bool tls_ = false;
+};
+
+// -- docs/upgrades.md
+
+class RollingUpdate : public testing::TestWithParam<std::string> {};
+
+TEST_P(RollingUpdate, WaitingOnlyForReadyzLosesNoRequest) {
+  operated_cluster cluster{GetParam(),
+                           "[log]\nsegment_bytes = 1048576\nsnapshot_bytes = 1048576\n"
+                           "retain_bytes = 0\nsnapshot_bytes_per_second = 2097152\n"};
+  cluster.stop("c");
+  for (int i = 0; i < 64; ++i)
+    ASSERT_EQ(cluster.run("a", {"SET", std::to_string(i), std::string(65536, 'x')}), "OK");
+  // The load follows a load balancer, which stops using a node before the node is stopped.
+  std::atomic<const char*> target = "a";
+  std::atomic<int> done = 0;
+  std::vector<std::string> errors;
+  std::jthread load{[&](const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      const auto reply = cluster.run(target.load(), {"SET", "x", std::to_string(done)});
+      if (reply != "OK") errors.push_back(reply);
+      ++done;
+    }
+  }};
+  const auto await_progress = [&] {
+    const int from = done;
+    return eventually([&] { return done > from + 10; });
+  };
+  const auto await_readyz = [&](const std::string& node) {
+    return eventually([&] { return cluster.http_get(node, "/readyz").starts_with("HTTP/1.1 200"); },
+                      60s);
+  };
+  cluster.start("c");
+  ASSERT_TRUE(await_readyz("c"));
+  EXPECT_THAT(cluster.http_get("c", "/api/v1/status"), HasSubstr("\"records\":65,"));
+  for (const std::string node : {"b", "a"}) {
+    target = node == "a" ? "c" : "a";
+    ASSERT_TRUE(await_progress());
+    cluster.stop(node);
+    ASSERT_TRUE(await_progress());
+    cluster.start(node);
+    ASSERT_TRUE(await_readyz(node));
+  }
+  load = {};
+  EXPECT_THAT(errors, testing::IsEmpty());
+}
+
+INSTANTIATE_TEST_SUITE_P(Patterns, RollingUpdate,
+                         testing::Values(raft + "partitions = 4\nstate = \"rocksdb\"\n",
+                                         leader_leader, leaderless));
+
+TEST(SchemaChange, IsRejectedUntilTheLeaderRunsTheNewVersion) {
+  ::setenv("UNDERSTUDY_KV", VERSIONED_BANK, 1);
+  const std::shared_ptr<void> restore{nullptr, [](void*) { ::unsetenv("UNDERSTUDY_KV"); }};
+  operated_cluster cluster{raft};
+  const auto run_version = [&](const std::string& node, const char* version) {
+    cluster.stop(node);
+    cluster.set_environment(node, {{"BANK_VERSION", version}});
+    cluster.start(node);
+    ASSERT_TRUE(cluster.wait_until_ready());
+  };
+  const auto pay = [&](const std::string& options) {
+    return cluster.http_post("c", "/api/v1/services/kv/Pay",
+                             R"({"name":"ann","amount":-30,"options":)" + options + "}");
+  };
+  run_version("c", "2");
+  ASSERT_TRUE(cluster.succeeds("lead --node a"));
+  EXPECT_THAT(cluster.command("a", "status").output,
+              HasSubstr("version 1.0 on a, b\nversion 2.0 on c\n"));
+  EXPECT_THAT(pay(R"({"onlyTry":true})"),
+              testing::AllOf(HasSubstr(" 503 "), HasSubstr(R"("reason":"unknownField")")));
+  EXPECT_THAT(pay(R"({"onlyTry":false})"), HasSubstr(R"({"value":-30,"payments":1})"));
+  for (const auto* node : {"b", "a"}) run_version(node, "2");
+  EXPECT_THAT(pay(R"({"onlyTry":true})"), HasSubstr(R"({"value":-30,"payments":2})"));
+  for (const auto* node : {"a", "b", "c"}) run_version(node, "1");
+  EXPECT_THAT(pay("{}"), HasSubstr(R"({"value":-60,"payments":3})"));
+}
+
+TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
+  ::setenv("UNDERSTUDY_KV", VERSIONED_BANK, 1);
+  const std::shared_ptr<void> restore{nullptr, [](void*) { ::unsetenv("UNDERSTUDY_KV"); }};
+  operated_cluster cluster{raft};
+  const auto replies = [&](const std::string& node, const std::string& path, const char* text) {
+    return eventually([&] { return cluster.http_get(node, path).find(text) != std::string::npos; });
+  };
+  const auto restart = [&](const std::string& node, bool has_counter) {
+    SCOPED_TRACE(node);
+    if (cluster.running(node)) cluster.stop(node);
+    cluster.set_environment(node, {{has_counter ? "BANK_COUNTER" : "UNUSED", "1"}});
+    if (node < "d")
+      cluster.configure(node, raft + (has_counter ? "[service.counter]\nreplicas = 3\n" : ""));
+    cluster.start(node);
+    ASSERT_TRUE(replies(node, "/readyz", " 200 ")) << cluster.output(node);
+  };
+  const auto counts_to = [&](const std::string& request, const std::string& value) {
+    return eventually([&] {
+      return cluster.http_post("a", "/api/v1/services/counter/" + request, R"({"name":"x"})")
+                 .find("{\"value\":" + value) != std::string::npos;
+    });
+  };
+  cluster.join("d", "a");
+  ASSERT_TRUE(replies("d", "/readyz", " 200 "));
+  cluster.stop("d");  // The stored settings of d lack the new service.
+  for (const auto* node : {"a", "b", "c", "d"}) restart(node, true);
+  ASSERT_TRUE(counts_to("Get", "0"));
+  ASSERT_THAT(cluster.http_post("a", "/api/v1/services/counter/Add", R"({"name":"x","amount":7})"),
+              HasSubstr(" 200 "));
+
+  restart("a", false);
+  ASSERT_TRUE(replies("a", "/api/v1/nodes", "does not run on a"));
+  restart("d", true);  // A node with the previous version restarts during the upgrade.
+  cluster.join("e", "b");
+  ASSERT_TRUE(replies("e", "/readyz", " 200 ")) << cluster.output("e");
+  for (const auto* node : {"d", "b", "c"}) restart(node, false);
+  ASSERT_TRUE(replies("a", "/api/v1/nodes", "a drain does not move them"));
+  ASSERT_TRUE(cluster.succeeds("nodes remove c"));
+
+  for (const auto* node : {"e", "d", "b", "a"}) restart(node, true);
+  EXPECT_TRUE(counts_to("Get", "7"));
+}
+
+// -- docs/recovery.md
+
+TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {
+  operated_cluster cluster{raft};
+  cluster.write_everywhere("1");
+  for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
+  // If a was the leader, the advice comes once a has stepped down.
+  process_cluster::command_result removal;
+  EXPECT_TRUE(eventually([&] {
+    removal = cluster.command("a", "members remove --node b");
+    return removal.code != 1 || removal.output.find("kv has no majority") != std::string::npos;
+  }));
+  EXPECT_EQ(removal.code, 1);
+  EXPECT_THAT(removal.output, HasSubstr("`recover"));
+  EXPECT_THAT(cluster.command("a", "recover --node a --yes").output, HasSubstr("a is running"));
+  cluster.stop("a");
+  for (const auto& refused : {cluster.command("a", "recover --node a </dev/null"),
+                              cluster.recover_interactively("no\n")}) {
+    EXPECT_EQ(refused.code, 1);
+    EXPECT_THAT(refused.output, HasSubstr("Members to remove: b, c."));
+    EXPECT_THAT(refused.output, HasSubstr("nothing was changed"));
+  }
+  fs::remove_all(cluster.data("b"));
+  EXPECT_THAT(cluster.command("a", "recover --node b --yes").output, HasSubstr("no directory"));
+  EXPECT_FALSE(fs::exists(cluster.data("b")));
+  EXPECT_EQ(cluster.recover_interactively("yes\n").code, 0);
+  cluster.start("a");
+  EXPECT_TRUE(cluster.wait_until_ready());
+  EXPECT_EQ(cluster.run("a", {"INCR", "x"}), "2");
+}
+
+struct recovery_setup {
+  std::string service;
+  bool tls = false;
+};
+class LostMajorityOf : public testing::TestWithParam<recovery_setup> {};
+
+TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
+  const auto& service = GetParam().service;
+  operated_cluster cluster{service, "", GetParam().tls};
+  cluster.write_everywhere("1");
+  cluster.stop("a");
+  ASSERT_TRUE(eventually([&] { return cluster.run("b", {"SET", "x", "lost"}) == "OK"; }));
+  // b and c keep running with the full configuration file, as if behind a network partition.
+  const auto full_file = cluster.keep_only_a();
+  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
+  cluster.start("a");
+  for (const auto* node : {"b", "c"}) {
+    EXPECT_EQ(cluster.wait_for_exit(node, 30s), 1);
+    EXPECT_THAT(cluster.output(node), HasSubstr("is a former member"));
+  }
+  ASSERT_TRUE(cluster.wait_until_ready());
+  EXPECT_EQ(cluster.run("a", {"INCR", "x"}), "2");
+
+  cluster.stop("a");
+  std::ofstream{cluster.config_file()} << full_file;
+  EXPECT_THAT(cluster.command("a", "run --node b").output,
+              HasSubstr("move its data directory away"));
+  const bool is_raft = service != leaderless && service != leader_leader;
+  if (!is_raft) {
+    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
+  }
+  cluster.start("a");
+  for (const std::string node : {"b", "c"}) {
+    cluster.start_empty(node);
+    if (!is_raft) continue;
+    ASSERT_TRUE(cluster.succeeds("members add --node " + node));
+    ASSERT_TRUE(cluster.succeeds("members promote --node " + node));
+  }
+  ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));
+  ASSERT_TRUE(cluster.wait_until_ready());
+  cluster.kill_hard("a");
+  EXPECT_TRUE(cluster.reads("b", "2"));
+  EXPECT_TRUE(eventually([&] { return cluster.run("c", {"SET", "x", "3"}) == "OK"; }));
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Patterns, LostMajorityOf,
+    testing::Values(recovery_setup{raft + "durability = \"interval\"\n", true},
+                    recovery_setup{raft + "partitions = 4\nstate = \"rocksdb\"\n"},
+                    recovery_setup{leader_leader}, recovery_setup{leaderless}));
+
+TEST(LostMajority, OfATestCopyDoesNotStopTheOriginalCluster) {
+  operated_cluster original{raft};
+  original.write_everywhere("1");
+  original.stop("a");
+  process_cluster copy{{"a", "b", "c"}, "", raft, "lan"};
+  if (tls_from_environment()) {
+    GTEST_SKIP() << "the clusters have different authorities";
+  }
+  fs::copy(original.data("a"), copy.directory() + "/a", fs::copy_options::recursive);
+  copy.use_foreign_address("b", original);
+  ASSERT_EQ(copy.command("a", "recover --node a --yes").code, 0);
+  original.start("a");
+  copy.start("a");
+  ASSERT_TRUE(copy.wait_until_ready());
+  ASSERT_TRUE(
+      eventually([&] { return original.output("b").find("not linked") != std::string::npos; }));
+  original.stop("c");
+  original.write_everywhere("2");
+  EXPECT_FALSE(fs::exists(original.data("b") / "cluster_id/FORMER_MEMBER"));
+  EXPECT_EQ(redis_client(copy.redis_port("a"), 20'000).run({"GET", "x"}).text, "1");
+}
+
+class Recipe : public testing::TestWithParam<std::string> {
+ protected:
+  void SetUp() override { cluster.write_everywhere("1"); }
+  operated_cluster cluster{GetParam()};
+};
+
+TEST_P(Recipe, ResetsOneNodeAfterTheOther) {
+  for (const auto& node : cluster.nodes()) {
+    cluster.stop(node);
+    cluster.start_empty(node);
+    ASSERT_TRUE(cluster.wait_until_ready());
+  }
+  EXPECT_TRUE(cluster.reads("a", "1"));
+}
+
+TEST_P(Recipe, CopiesAClusterToOtherMachinesAsASecondCluster) {
+  cluster.stop_all();
+  process_cluster second{{"a", "b", "c"}, "", GetParam(), "lan"};
+  for (const auto& node : cluster.nodes()) {
+    fs::copy(cluster.data(node), second.directory() + "/" + node, fs::copy_options::recursive);
+    fs::remove_all(second.directory() + "/" + node + "/cluster_id");
+  }
+  second.start_all();
+  ASSERT_TRUE(second.wait_until_ready());
+  EXPECT_EQ(redis_client(second.redis_port("c"), 20'000).run({"INCR", "x"}).text, "2");
+}
+
+TEST_P(Recipe, ContinuesAfterAMajorityOfTheDisksIsLost) {
+  cluster.stop_all();
+  const bool is_raft = GetParam() == raft;
+  if (is_raft) {
+    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
+  }
+  cluster.start("a");
+  for (const std::string node : {"b", "c"}) {
+    cluster.start_empty(node);
+    for (const std::string action : {"add", "promote"})
+      ASSERT_TRUE(!is_raft || cluster.succeeds("members " + action + " --node " + node));
+  }
+  ASSERT_TRUE(cluster.wait_until_ready());
+  EXPECT_EQ(cluster.run("c", {"INCR", "x"}), "2");
+}
+
+INSTANTIATE_TEST_SUITE_P(Patterns, Recipe, testing::Values(raft, leader_leader, leaderless));
+
+TEST(Recipes, RepairAWrongClusterId) {
+  operated_cluster cluster{raft};
+  operated_cluster other{raft};
+  cluster.write_everywhere("1");
+  const auto copy_id_to_c = [&](const fs::path& from) {
+    cluster.stop("c");
+    fs::remove_all(cluster.data("c") / "cluster_id");
+    fs::copy(from / "cluster_id", cluster.data("c") / "cluster_id");
+    cluster.start("c");
+  };
+  copy_id_to_c(other.data("a"));
+  ASSERT_TRUE(
+      eventually([&] { return cluster.output("c").find("two clusters") != std::string::npos; }));
+  copy_id_to_c(cluster.data("a"));
+  EXPECT_TRUE(cluster.wait_until_ready());
+}
+
+// The test sets the files aside as a diverged replica does. disk_rollback_test.cpp covers that
+// step.
+TEST(Recipes, RecoverTheLastCopyOfAWrite) {
+  operated_cluster cluster{raft};
+  cluster.write_everywhere("1");
+  cluster.stop("a");
+  const auto service = cluster.data("a") / "kv";
+  for (const std::string name : {"log", "snapshots"})
+    fs::rename(service / name, service / (name + ".damaged"));
+  cluster.start("a");
+  ASSERT_TRUE(cluster.wait_until_ready());
+  cluster.write_everywhere("2");
+
+  cluster.stop_all();
+  for (const std::string name : {"log", "snapshots"}) {
+    fs::remove_all(service / name);
+    fs::rename(service / (name + ".damaged"), service / name);
+  }
+  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
+  cluster.start("a");
+  EXPECT_TRUE(cluster.reads("a", "1"));
+}
+
+TEST(Recipes, TurnAWitnessIntoAVoterThatCanBeTheSurvivor) {
+  operated_cluster cluster{raft + "witnesses = [\"c\"]\n"};
+  ASSERT_EQ(cluster.run("a", {"SET", "x", "1"}), "OK");
+  ASSERT_TRUE(cluster.succeeds("members remove --node c"));
+  cluster.stop("c");
+  const auto refused = cluster.command("a", "recover --node c --yes");
+  EXPECT_EQ(refused.code, 1);
+  EXPECT_THAT(refused.output, HasSubstr("c is a witness of kv"));
+  cluster.start_empty("c");
+  ASSERT_TRUE(cluster.succeeds("members add --node c"));
+  ASSERT_TRUE(cluster.succeeds("members promote --node c"));
+  cluster.stop("c");
+  const auto recovered = cluster.command("a", "recover --node c --yes");
+  EXPECT_THAT(recovered.output, HasSubstr("WARNING: a is running"));
+  cluster.start("c");
+  EXPECT_EQ(cluster.wait_for_exit("a", 30s), 1);
+  EXPECT_TRUE(cluster.reads("c", "1"));
+}
+
+}  // namespace
+}  // namespace understudy::test

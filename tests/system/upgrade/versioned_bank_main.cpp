@@ -1,0 +1,19 @@
+// Runs the version of the bank that the environment variable BANK_VERSION names. BANK_COUNTER adds
+// a second service. The stub frontend matches the configuration that process_cluster writes.
+#include "tests/support/record_counter.hpp"
+#include "tests/actors/node/versioned_bank.hpp"
+
+#include <cstdlib>
+
+int main(int argc, char** argv) {
+  const char* version = std::getenv("BANK_VERSION");
+  auto bank = versions::bank_app_of(version == nullptr ? 1 : std::atoi(version));
+  if (std::getenv("BANK_COUNTER") != nullptr) bank.services.push_back(counter_service());
+  bank.frontends.push_back(
+      {.config_key = "redis", .service = "kv", .start = [](caf::actor_system& system, auto&&...) {
+         // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
+         return understudy::result<caf::actor>{
+             system.spawn([](int) -> caf::behavior { return {[](const std::string&) {}}; }, 0)};
+       }});
+  return understudy::main(argc, argv, std::move(bank));
+}

@@ -1,6 +1,34 @@
-file(GLOB_RECURSE actor_sources CONFIGURE_DEPENDS active_passive/*.cpp client/*.cpp dns/*.cpp entity/*.cpp
-     leader_follower/*.cpp leader_leader/*.cpp leaderless/*.cpp multi_writer/*.cpp node/health/*.cpp replica/*.cpp router/*.cpp
-     singleton/*.cpp stateless/*.cpp)
+# Sets `result` to the sources in the given folders and below them.
+function(sources_in result)
+  list(TRANSFORM ARGN APPEND /*.cpp)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${ARGN})
+  set(${result} ${sources} PARENT_SCOPE)
+endfunction()
+
+# The patterns, and the parts that they share. This code reaches the outside only through ports.
+sources_in(actor_sources active_passive client dns entity health leader_follower leader_leader leaderless multi_writer
+           replica router singleton stateless)
 understudy_library(actors SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
-add_subdirectory(node)
+
+# The assembly of a node, and the subsystems that every node runs beside its services.
+understudy_schemas(TARGET us_node_schemas
+                   FILES backup/backup.capnp status/cluster_status.capnp status/dashboard/node_report.capnp)
+target_link_libraries(us_node_schemas PUBLIC us_schemas)
+sources_in(node_sources backup cluster http node partitions status)
+understudy_library(node SOURCES ${node_sources}
+                   LINK understudy::actors understudy::json understudy::live understudy::rocks us_node_schemas
+                   LINK_PRIVATE fmt::fmt)
+target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
+                           UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}
+                           UNDERSTUDY_VERSION_MINOR=${PROJECT_VERSION_MINOR}
+                           UNDERSTUDY_VERSION_PATCH=${PROJECT_VERSION_PATCH})
+
+# The dashboard's page is served from the program, with the system's copy of Chart.js (version 3 or 4).
+find_file(UNDERSTUDY_CHART_JS NAMES chart.umd.min.js chart.umd.js chart.min.js
+          PATH_SUFFIXES share/javascript/chart.js share/nodejs/chart.js/dist PATHS /usr /usr/local
+          DOC "The browser bundle of Chart.js (Debian: libjs-chart.js)" REQUIRED)
+file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS status/dashboard/web/*)
+understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
+target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")
+
 add_subdirectory(testkit)

@@ -48,10 +48,11 @@ function(understudy_compile_options target)
 endfunction()
 
 # Unity builds: sources are compiled in groups. The headers of CAF and Cap'n Proto dominate the compile time, and a group
-# parses these headers once. Groups stay small because a change to one file recompiles the whole group.
+# parses these headers once. A change to one file recompiles its whole group, so the presets, which are for
+# development, use smaller groups than a first build does.
 # CMake's UNITY_BUILD is not used because it writes absolute paths, which prevent ccache hits in another clone.
 option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). clang-tidy needs OFF" ON)
-set(group_size_max 10)
+set(UNDERSTUDY_GROUP_SIZE 30 CACHE STRING "The most source files that are compiled as one unit")
 
 # Precompiled headers save a further fifth of GCC's time. They contain only third-party headers, so they are built once.
 # understudy_precompile(name headers...) creates the target NAME, and understudy_use_precompiled(target name) uses it.
@@ -116,7 +117,7 @@ endfunction()
 function(understudy_library name)
   cmake_parse_arguments(arg "" "GROUP" "SOURCES;LINK;LINK_PRIVATE" ${ARGN})
   if(NOT arg_GROUP)
-    set(arg_GROUP ${group_size_max})
+    set(arg_GROUP ${UNDERSTUDY_GROUP_SIZE})
   endif()
   understudy_groups(${name} ${arg_GROUP} groups ${arg_SOURCES})
   add_library(us_${name} STATIC ${groups})
@@ -143,7 +144,7 @@ function(understudy_executable name)
   if(NOT arg_PRECOMPILED)
     set(arg_PRECOMPILED us_precompiled)
   endif()
-  understudy_groups(${name} ${group_size_max} groups ${arg_SOURCES})
+  understudy_groups(${name} ${UNDERSTUDY_GROUP_SIZE} groups ${arg_SOURCES})
   add_executable(${name} ${groups})
   target_link_libraries(${name} PRIVATE ${arg_LINK})
   if(TARGET mimalloc AND NOT arg_LIBC_ALLOCATOR)

@@ -2,42 +2,67 @@ find_package(GTest REQUIRED)
 understudy_precompile(us_precompiled_for_tests ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
 target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
 
-# understudy_test(name LABEL unit|sim|cluster|net SOURCES ... LINK ... [TIMEOUT s])
-# Creates a GoogleTest executable and registers the executable as one ctest test with the given label.
+# lld links a test program in a fifth of the time.
+find_program(LLD_PROGRAM ld.lld)
+if(LLD_PROGRAM)
+  add_link_options(-fuse-ld=lld)
+endif()
+
+# understudy_uses_programs(target programs...)
+# Builds each program before `target`, and defines the macro NAME_PROGRAM, such as KV_PROGRAM, as the program's path.
+function(understudy_uses_programs target)
+  foreach(program IN LISTS ARGN)
+    string(TOUPPER ${program} name)
+    target_compile_definitions(${target} PRIVATE ${name}_PROGRAM="$<TARGET_FILE:${program}>")
+    add_dependencies(${target} ${program})
+  endforeach()
+endfunction()
+
+# understudy_test(name LABEL unit|sim|cluster|net [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s])
+# Creates a GoogleTest program, and registers it as one ctest test. The program has every source file of FOLDER except
+# the files *_main.cpp, and SOURCES. COST is the approximate running time of a long test, which ctest then starts early.
 function(understudy_test name)
-  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;TIMEOUT" "SOURCES;LINK;ENVIRONMENT" ${ARGN})
-  if(NOT arg_TIMEOUT)
-    set(arg_TIMEOUT 600)  # Only catches hangs. No test depends on the speed of the machine.
+  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;FOLDER;COST" "SOURCES;LINK;PROGRAMS" ${ARGN})
+  if(arg_FOLDER)
+    file(GLOB sources CONFIGURE_DEPENDS ${arg_FOLDER}/*.cpp)
+    list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")
   endif()
-  if(UNDERSTUDY_SANITIZE)
-    math(EXPR arg_TIMEOUT "4 * ${arg_TIMEOUT}")
-  endif()
-  set(allocator)
   if(arg_LIBC_ALLOCATOR)
     set(allocator LIBC_ALLOCATOR)
   endif()
   understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
-                        SOURCES ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
+                        SOURCES ${sources} ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
   # With -O1, tests compile 20% faster and run equally fast, because most of the work happens in the libraries.
   if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
     target_compile_options(${name} PRIVATE -O1)
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-  add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${arg_TIMEOUT}
-                       ENVIRONMENT
-    "ASAN_OPTIONS=quarantine_size_mb=16;TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp;${arg_ENVIRONMENT}")
+  understudy_uses_programs(${name} ${arg_PROGRAMS})
+  understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} COMMAND ${name})
 endfunction()
 
-# understudy_same_test(name OF test LABEL ... ENVIRONMENT variable=value)
-# Registers another run of an existing test executable, with an additional environment variable.
-function(understudy_same_test name)
-  cmake_parse_arguments(arg "" "OF;LABEL;ENVIRONMENT" "" ${ARGN})
-  add_test(NAME ${name} COMMAND ${arg_OF})
-  get_test_property(${arg_OF} TIMEOUT timeout)
-  get_test_property(${arg_OF} ENVIRONMENT environment)
-  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${timeout}
-                       ENVIRONMENT "${environment};${arg_ENVIRONMENT}")
+# understudy_test_run(name LABEL label [COST s] [ENVIRONMENT variable=value] COMMAND program arguments...)
+# Registers a ctest test, such as a script or a further run of a test program.
+function(understudy_test_run name)
+  cmake_parse_arguments(arg "" "LABEL;COST;ENVIRONMENT" "COMMAND" ${ARGN})
+  set(timeout 900)  # Only catches hangs. No test depends on the speed of the machine.
+  if(UNDERSTUDY_SANITIZE)
+    set(timeout 3600)
+  endif()
+  set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
+      UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
+  add_test(NAME ${name} COMMAND ${arg_COMMAND})
+  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${environment}")
+  if(arg_COST)
+    set_tests_properties(${name} PROPERTIES COST ${arg_COST})
+  endif()
+endfunction()
+
+# understudy_test_program(name SOURCES ... LINK ...)
+# Creates a program that tests start, in the directory of the tests.
+function(understudy_test_program name)
+  understudy_executable(${name} ${ARGN})
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 endfunction()
 
 # understudy_benchmark(name SOURCES ... LINK ...)

@@ -118,7 +118,7 @@ struct OutboxReply {
 # -- Frames between nodes
 
 struct ActorRequest {
-  nonce @0 :UInt64;          # Identifies one start of the sending actor gateway.
+  nonce @0 :UInt64;          # Identifies one start of the sending actor proxy.
   id @1 :UInt64;             # Increases with each request of that gateway.
   actor @2 :Text;
   type @3 :UInt64;

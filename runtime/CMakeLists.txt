@@ -1,5 +1,5 @@
 file(GLOB_RECURSE runtime_sources CONFIGURE_DEPENDS *.cpp)
-list(FILTER runtime_sources EXCLUDE REGEX "/runtime/(live|net|simulation|checkers|storage/rocks|crdt|json)/")
+list(FILTER runtime_sources EXCLUDE REGEX "/runtime/(live|net|posix|simulation|checkers|storage/rocks|crdt|json)/")
 understudy_library(runtime SOURCES ${runtime_sources}
                    LINK understudy::messages CAF::io fmt::fmt
                    LINK_PRIVATE ${XXHASH_LIBRARY} ${LDNS_LIBRARY} OpenSSL::Crypto prometheus-cpp::core

@@ -180,11 +180,11 @@ enum class bug : unsigned char {
   backup_without_pause,
   backup_misses_acknowledged_write,
   restore_with_running_relay,
-  // Shared journal.
-  journal_not_synced,
-  journal_not_replayed,
-  journal_replayed_into_other_segment,
-  journal_freed_before_checkpoint,
+  // Redo log.
+  redo_not_synced,
+  redo_not_replayed,
+  redo_replayed_into_other_segment,
+  redo_freed_before_checkpoint,
   log_cut_without_checkpoint,
   // Cluster view and routing.
   view_used_before_stored,

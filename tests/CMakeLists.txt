@@ -1,14 +1,10 @@
+# messages/, runtime/, actors/ and apps/ mirror the source tree, and each of their folders is one test program. system/
+# tests real processes, the documentation and the package. bench/ holds the benchmarks, which `make bench` builds.
 include(UnderstudyTest)
-# Each test folder mirrors one area of the source tree. bench/ holds the benchmarks, which `make
-# bench` builds.
-file(GLOB areas RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */CMakeLists.txt)
-list(REMOVE_ITEM areas bench/CMakeLists.txt)
-if(UNDERSTUDY_TESTS)
-  foreach(area IN LISTS areas)
-    get_filename_component(folder ${area} DIRECTORY)
-    add_subdirectory(${folder})
-  endforeach()
-endif()
+find_library(HIREDIS_LIBRARY hiredis REQUIRED)
+foreach(folder support messages runtime actors apps system fuzz tidy)
+  add_subdirectory(${folder})
+endforeach()
 if(UNDERSTUDY_BENCHMARKS)
   add_subdirectory(bench)
 endif()

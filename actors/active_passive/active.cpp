@@ -197,7 +197,7 @@ class active_actor final : public role_base {
   }
 
   /// Returns true if `peer` is active and has a higher-ranked claim than this node.
-  bool is_outranked_by(node_id from, const peer_view& peer) {
+  bool is_outranked_by(node_id from, const tracked_peer& peer) {
     const rules::claim own_claim{epoch(), group().priority, node().id};
     return peer.is_active() && rules::outranks({peer.epoch, peer.priority, from}, own_claim);
   }
@@ -211,7 +211,7 @@ class active_actor final : public role_base {
 
   void on_conditions_changed() override { check_eligibility(); }
 
-  void on_heartbeat(node_id from, const peer_view& peer) override {
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
     // A draining node stops extending the hold deadline if a higher-ranked peer becomes active.
     if (draining_ && is_outranked_by(from, peer)) return begin_ending();
     if (step_down_if_expired()) return;

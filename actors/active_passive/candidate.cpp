@@ -103,7 +103,7 @@ class candidate_actor final : public role_base {
   void on_conditions_changed() override { check_eligibility(); }
   void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
 
-  void on_heartbeat(node_id from, const peer_view& peer) override {
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
     if (!peer.is_active()) return;
     // During a handover, the previous node is still active in the older epoch.
     if (handoff().handed_over && peer.epoch < epoch()) return;

@@ -1,7 +1,7 @@
 #include "actors/active_passive/granter_sync.hpp"
 
-#include "runtime/node/controller_client.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 #include <utility>

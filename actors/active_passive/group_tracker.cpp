@@ -34,7 +34,7 @@ void previous_active::merge(const previous_active& other) {
     graceful = graceful || other.graceful;
 }
 
-node_id group_view::current_active(time_point now, duration timeout) const {
+node_id group_tracker::current_active(time_point now, duration timeout) const {
   std::optional<rules::claim> best;
   for (const auto& [node, peer] : peers) {
     if (!peer.is_active() || !peer.last_contact || now - *peer.last_contact >= timeout) continue;
@@ -44,7 +44,7 @@ node_id group_view::current_active(time_point now, duration timeout) const {
   return best ? best->node : node_id{};
 }
 
-std::vector<rules::contender> group_view::contenders(time_point now, duration timeout) const {
+std::vector<rules::contender> group_tracker::contenders(time_point now, duration timeout) const {
   std::vector<rules::contender> eligible;
   for (const auto& [node, peer] : peers) {
     const bool is_eligible = peer.role == message::FailoverRole::PASSIVE ||
@@ -55,12 +55,12 @@ std::vector<rules::contender> group_view::contenders(time_point now, duration ti
   return eligible;
 }
 
-std::string group_view::ineligible_reason() const {
+std::string group_tracker::ineligible_reason() const {
   const auto local_reason = local.ineligible_reason();
   return local_reason.empty() ? address_conflict : local_reason;
 }
 
-bool group_view::is_member_mac(const hardware_address& mac) const {
+bool group_tracker::is_member_mac(const hardware_address& mac) const {
   return std::any_of(peers.begin(), peers.end(),
                      [&mac](const auto& peer) { return peer.second.mac_address == mac; });
 }

@@ -15,7 +15,7 @@
 
 namespace understudy::active_passive {
 
-struct peer_view {
+struct tracked_peer {
   message::FailoverRole role = message::FailoverRole::INELIGIBLE;
   understudy::epoch epoch;  ///< The epoch in the peer's last heartbeat.
   unsigned priority = 0;
@@ -37,9 +37,9 @@ struct active_period {
   time_point ended_at{};
 };
 
-struct group_view {
+struct group_tracker {
   understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.
-  std::map<node_id, peer_view> peers;
+  std::map<node_id, tracked_peer> peers;
   node_conditions local;
   /// Describes a host outside the group that replied to a network probe for the virtual IP. Empty
   /// if no such host was found.

@@ -36,7 +36,7 @@ class ineligible_actor final : public role_base {
 
   void on_conditions_changed() override { check_eligibility(); }
 
-  void on_heartbeat(node_id from, const peer_view& peer) override {
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
     if (peer.is_active()) report_overlap(from, peer);
   }
 

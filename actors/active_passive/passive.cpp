@@ -16,8 +16,8 @@ std::string format_ms(duration length) {
 
 /// Returns the peer that most recently sent a heartbeat as active, even if that heartbeat has timed
 /// out. Returns null if no peer is recorded as active.
-const std::pair<const node_id, peer_view>* last_active(group_view& view) {
-  const std::pair<const node_id, peer_view>* newest = nullptr;
+const std::pair<const node_id, tracked_peer>* last_active(group_tracker& view) {
+  const std::pair<const node_id, tracked_peer>* newest = nullptr;
   for (const auto& peer : view.peers)
     if (peer.second.role == message::FailoverRole::ACTIVE && peer.second.last_contact &&
         (newest == nullptr || *peer.second.last_contact > *newest->second.last_contact))
@@ -27,7 +27,7 @@ const std::pair<const node_id, peer_view>* last_active(group_view& view) {
 
 /// Returns the latest time at which a peer announced its departure or refused a datagram, or
 /// nullopt if no peer has left.
-std::optional<time_point> latest_departure(group_view& view) {
+std::optional<time_point> latest_departure(group_tracker& view) {
   std::optional<time_point> newest;
   for (const auto& [node, peer] : view.peers)
     if (peer.left_at && (!newest || *peer.left_at > *newest)) newest = peer.left_at;
@@ -158,7 +158,7 @@ class passive_actor final : public role_base {
     maybe_preempt();
   }
 
-  void on_heartbeat(node_id from, const peer_view& peer) override {
+  void on_heartbeat(node_id from, const tracked_peer& peer) override {
     if (peer.is_active()) {
       report_overlap(from, peer);
       // If the active node now hands over, the successor gets a full timeout before this node

@@ -181,7 +181,7 @@ void role_base::tick() {
   if (!is_ending()) broadcast_heartbeat();
 }
 
-void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
+void role_base::report_overlap(node_id rival, const tracked_peer& peer_state) {
   auto& last = view().last_active_period;
   if (!last || !peer_state.active_since || peer_state.epoch < last->epoch) return;
   const auto length = rules::overlap_duration(
@@ -206,7 +206,7 @@ void role_base::report_overlap(node_id rival, const peer_view& peer_state) {
 void role_base::transition_to(role next, std::string reason,
                               understudy::active_passive::role_handoff next_handoff) {
   if (!view_) return;
-  auto box = std::make_shared<std::unique_ptr<group_view>>(std::move(view_));
+  auto box = std::make_shared<std::unique_ptr<group_tracker>>(std::move(view_));
   hand_over(local_message{role_ended{next, std::move(reason), next_handoff, std::move(box)}});
 }
 

@@ -4,7 +4,7 @@
 ///
 /// A role actor broadcasts a FailoverHeartbeat once per heartbeat interval and records the
 /// heartbeats of the other nodes. Its messages name the role supervisor (the actor that starts each
-/// role) as the sender. The role actor owns the node's view of the group (group_view) until
+/// role) as the sender. The role actor owns the node's view of the group (group_tracker) until
 /// transition_to() returns the view to the supervisor.
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
@@ -28,7 +28,7 @@ struct role_args {
   node_ptr node;
   group_ptr group;
   caf::actor supervisor;
-  view_box view;
+  tracker_box view;
   std::string reason;  ///< The reason why the previous role ended.
   understudy::active_passive::role_handoff handoff;
 };
@@ -40,7 +40,7 @@ class role_base : public supervised_role {
 
  protected:
   // The role-specific handlers for the events that every role receives.
-  virtual void on_heartbeat(node_id from, const peer_view& peer) = 0;
+  virtual void on_heartbeat(node_id from, const tracked_peer& peer) = 0;
   /// Runs once per heartbeat interval. `lateness` is the delay of the heartbeat timer if the delay
   /// exceeds takeover_timing::pause_max(), which indicates a paused process. Otherwise `lateness`
   /// is 0.
@@ -49,7 +49,7 @@ class role_base : public supervised_role {
   virtual void on_handover_command() {}
   virtual void on_address_event(const vip_event&) {}
 
-  group_view& view() { return *view_; }
+  group_tracker& view() { return *view_; }
   const understudy::active_passive::group& group() const { return *group_; }
   const group_timing& timing() const { return group_->timing; }
   vip_manager& vip() { return *group_->vip; }
@@ -96,7 +96,7 @@ class role_base : public supervised_role {
   void log_event(const std::string& text);
   /// Logs and counts how long this node and `rival` were both active (split brain). Reports at most
   /// once per active period.
-  void report_overlap(node_id rival, const peer_view& peer_state);
+  void report_overlap(node_id rival, const tracked_peer& peer_state);
 
   /// Ends this role and asks the supervisor to start `next`. Returns the group view to the
   /// supervisor, so the caller must not use the view or send frames afterwards.
@@ -125,7 +125,7 @@ class role_base : public supervised_role {
 
   role_args args_;
   group_ptr group_;
-  std::unique_ptr<group_view> view_;
+  std::unique_ptr<group_tracker> view_;
   message::FailoverRole advertised_role_;
   understudy::epoch epoch_;
   std::optional<time_point> active_since_;

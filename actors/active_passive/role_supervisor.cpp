@@ -134,14 +134,14 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   follow_view();
   if (group_->node_table) check_node_liveness();
   conditions_.maintenance = (*record).maintenance;
-  auto view = std::make_unique<group_view>();
+  auto view = std::make_unique<group_tracker>();
   view->highest_epoch = (*record).grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
   const auto first = conditions_.ineligible_reason().empty() ? role::passive : role::ineligible;
   start_role({first,
               "the node started",
               {},
-              std::make_shared<std::unique_ptr<group_view>>(std::move(view))});
+              std::make_shared<std::unique_ptr<group_tracker>>(std::move(view))});
 }
 
 caf::actor role_supervisor::spawn_role(role_ended previous) {

@@ -3,10 +3,11 @@
 ///
 /// The supervisor has a stable address and runs one role actor at a time: passive, candidate,
 /// active or ineligible. When a role finishes, the supervisor starts the next role and passes on
-/// the node's view of the group (group_view). Between two roles, the supervisor keeps that view and
-/// queues incoming messages (basic_role_supervisor.hpp). The supervisor also owns the lease granter
-/// and the node's health, link and maintenance state, and follows the group's assignment in the
-/// cluster view. Only granters are candidates, unless another component selects the active node.
+/// the node's view of the group (group_tracker). Between two roles, the supervisor keeps that view
+/// and queues incoming messages (basic_role_supervisor.hpp). The supervisor also owns the lease
+/// granter and the node's health, link and maintenance state, and follows the group's assignment in
+/// the cluster view. Only granters are candidates, unless another component selects the active
+/// node.
 ///
 /// The supervisor receives all messages for the group on this node. The granter's messages and
 /// StatusRequest are handled here in every role; other network messages are forwarded to the role

@@ -4,7 +4,7 @@
 ///
 /// A role actor never changes its own role. The actor sends role_ended to the supervisor and
 /// exits. The supervisor checks is_valid_transition() and starts the next role with the same
-/// group_view.
+/// group_tracker.
 ///
 ///   passive    -> candidate   no active node sends heartbeats, or the active node hands over
 ///   candidate  -> active      the lease is granted and fencing has succeeded (if configured)
@@ -54,8 +54,8 @@ constexpr bool is_valid_transition(role from, role to) {
   return false;
 }
 
-struct group_view;
-using view_box = std::shared_ptr<std::unique_ptr<group_view>>;
+struct group_tracker;
+using tracker_box = std::shared_ptr<std::unique_ptr<group_tracker>>;
 
 /// The data that a finishing role passes to the next role.
 struct role_handoff {
@@ -72,7 +72,7 @@ struct role_ended {
   role next;
   std::string reason;  ///< Human-readable, for example "a sent no heartbeat for 63 ms".
   understudy::active_passive::role_handoff handoff;
-  view_box view;
+  tracker_box view;
 };
 
 /// The decision on whether this node should be active, made by a component outside the group, such

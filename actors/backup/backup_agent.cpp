@@ -5,10 +5,10 @@
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <caf/actor_system.hpp>
 

@@ -2,7 +2,7 @@
 
 #include "actors/backup/acknowledged_writes.hpp"
 #include "runtime/entity/stored_record.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 #include "actors/backup/take_backup.hpp"
 
 #include "actors/backup/acknowledged_writes.hpp"
-#include "runtime/service/hidden_keys.hpp"
 #include "runtime/entity/stored_record.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <algorithm>

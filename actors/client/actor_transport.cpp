@@ -79,7 +79,7 @@ void actor_transport::route(detail::call_request request,
                              {type, request.body, std::move(callback), request.options, type});
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr)
-    return post_when_running(host_, actor_gateway_key(),
+    return post_when_running(host_, actor_proxy_key(),
                              call_actor{request.to.key, to.info->name, type, request.body,
                                         deliver_in(host_, std::move(callback))});
   if (const auto* handler = to.info->find(type); handler != nullptr && handler->is_read_only)

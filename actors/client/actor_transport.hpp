@@ -1,7 +1,7 @@
 #pragma once
 /// Carries the calls and watches of an understudy::caller that lives inside an actor. Calls to
 /// entities, services and singletons go to the node's gateways, calls to plain actors go to the
-/// node's actor gateway, and watches go to the node's watch hub. Callbacks run in the host's
+/// node's actor proxy, and watches go to the node's watch hub. Callbacks run in the host's
 /// context.
 
 #include "runtime/entity/call_transport.hpp"
@@ -14,17 +14,17 @@ namespace understudy {
 class gateway_client;
 class node_actor;
 
-/// Asks the node's actor gateway to send a request to the plain actor `actor` on the node `node`.
+/// Asks the node's actor proxy to send a request to the plain actor `actor` on the node `node`.
 struct call_actor {
   std::string node;
   std::string actor;
   std::uint64_t type = 0;
   std::shared_ptr<capnp::MessageBuilder> body;
-  std::function<void(call_outcome)> callback;  ///< Runs in the actor gateway's context.
+  std::function<void(call_outcome)> callback;  ///< Runs in the actor proxy's context.
 };
 
-inline actor_key actor_gateway_key() {
-  return actor_key_of("actor gateway");
+inline actor_key actor_proxy_key() {
+  return actor_key_of("actor proxy");
 }
 
 class actor_transport final : public detail::call_transport {

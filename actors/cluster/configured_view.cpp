@@ -1,8 +1,8 @@
 #include "actors/cluster/configured_view.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/cluster/planner.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
 
 #include <algorithm>
 
@@ -47,7 +47,7 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
   for (auto& each : base.nodes)
     if (const auto* settings = config.find_node(each.name)) each = configured_peer(*settings);
   for (const auto& each : config.nodes)
-    if (each.priority != rules::default_priority)
+    if (each.priority != raft::rules::default_priority)
       base.priorities[node_id_of(each.name)] = each.priority;
   if (config.has_metadata_group) add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {

@@ -1,7 +1,7 @@
 #include "actors/cluster/forced_recovery.hpp"
 
-#include "actors/cluster/recovered_view.hpp"
 #include "actors/cluster/configured_view.hpp"
+#include "actors/cluster/recovered_view.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/cluster/recovery_marks.hpp"

@@ -1,10 +1,11 @@
 #include "actors/cluster/join_rules.hpp"
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/cluster/manual_join.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
@@ -84,7 +85,7 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
   view.nodes.insert(std::ranges::upper_bound(view.nodes, node.name, {}, &peer::name), node);
   std::erase(view.removed_nodes, node.name);
   view.priorities.erase(node.id);
-  if (priority != rules::default_priority) view.priorities[node.id] = priority;
+  if (priority != raft::rules::default_priority) view.priorities[node.id] = priority;
 }
 
 /// Signs a certificate for the node `name`. Omits the hosts that could identify another node or a

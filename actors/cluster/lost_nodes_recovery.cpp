@@ -104,7 +104,7 @@ status lost_nodes_recovery::plan_raft_group(const service_config& settings,
   const auto found = node_.inspect_raft_replica(next_, settings, partition);
   if (!found) return found.error();
   const auto& members = (*found).members;
-  const auto is_assigned = [assigned](const group_member& each) {
+  const auto is_assigned = [assigned](const raft::group_member& each) {
     return assigned->involves(each.node);
   };
   if (!members.empty() && std::ranges::all_of(members, is_assigned) && !(*found).is_recovering)

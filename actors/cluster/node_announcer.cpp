@@ -2,15 +2,15 @@
 
 #include <understudy/actor.hpp>
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
-#include "actors/cluster/users_rules.hpp"
 #include "actors/cluster/configured_view.hpp"
-#include "runtime/node/controller_client.hpp"
+#include "actors/cluster/users_rules.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/ports/whole_file.hpp"
-#include "runtime/cluster/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -83,7 +83,7 @@ class node_announcer final : public node_actor {
     own.membership = known->membership;
     own.key_hash = known->key_hash;
     own.missing_groups = known->missing_groups;
-    if (own == *known && local_.priority == rules::priority_of(own.id, view->priorities)) return;
+    if (own == *known && local_.priority == raft::rules::priority_of(own.id, view->priorities)) return;
     send([own, priority = local_.priority](
              auto command) { write_node(own, priority, command.initUpdateNode()); },
          [this](const result<std::string>& reply) {

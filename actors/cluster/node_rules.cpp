@@ -1,9 +1,9 @@
 #include "actors/cluster/node_rules.hpp"
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "runtime/config/failure_domains.hpp"
-#include "runtime/cluster/view_codec.hpp"
 #include "runtime/cluster/received_config.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -41,7 +41,7 @@ std::string leadership_problem(const cluster_view& view, const std::string& name
     return found != context.witnesses.end() && std::ranges::count(found->second, node.name) > 0;
   };
   if (std::ranges::all_of(remaining, [&](const peer& node) {
-        return is_witness(node) || rules::priority_of(node.id, view.priorities) == 0;
+        return is_witness(node) || raft::rules::priority_of(node.id, view.priorities) == 0;
       }))
     return "every other node has priority = 0 or is a witness, so \"" + name +
            "\" would have no leader; join a node that may lead first";

@@ -51,7 +51,7 @@ node_id best_raft_survivor(const cluster_view& view, const std::string& group,
   return *std::ranges::min_element(candidates, {}, [&](node_id node) {
     const bool is_witness = witnesses != loss.witnesses.end() &&
                             std::ranges::count(witnesses->second, node, node_id_of) > 0;
-    return std::tuple{is_witness, rules::priority_of(node, view.priorities) == 0};
+    return std::tuple{is_witness, raft::rules::priority_of(node, view.priorities) == 0};
   });
 }
 

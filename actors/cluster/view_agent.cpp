@@ -1,12 +1,12 @@
 #include "actors/cluster/view_agent.hpp"
 
-#include "actors/cluster/controller.hpp"
 #include "actors/cluster/configured_view.hpp"
+#include "actors/cluster/controller.hpp"
 #include "actors/partitions/partition_manager.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
-#include "actors/node/data_directory_monitor.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/former_member.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>

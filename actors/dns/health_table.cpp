@@ -5,7 +5,7 @@
 
 namespace understudy::dns {
 
-bool health_view::merge(node_id from, view_version version, check_states states, time_point now) {
+bool health_table::merge(node_id from, view_version version, check_states states, time_point now) {
   auto& [newest, past_incarnations] = history_[from];
   const bool restarted = version.incarnation != newest.incarnation;
   if (restarted ? past_incarnations.contains(version.incarnation)
@@ -18,12 +18,12 @@ bool health_view::merge(node_id from, view_version version, check_states states,
   return true;
 }
 
-bool health_view::expire(time_point now) {
+bool health_table::expire(time_point now) {
   return std::erase_if(peers_,
                        [&](const auto& each) { return now - each.second.received_at >= ttl_; }) > 0;
 }
 
-std::vector<health_votes> health_view::count_votes() const {
+std::vector<health_votes> health_table::count_votes() const {
   std::vector<health_votes> votes(local_.size());
   auto add = [&votes](const check_states& states) {
     for (std::size_t i = 0; i < votes.size(); ++i) {

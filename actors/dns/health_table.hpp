@@ -28,9 +28,9 @@ struct health_votes {
   bool is_healthy() const { return down <= up; }  ///< A tie, or no votes at all, counts as healthy.
 };
 
-class health_view {
+class health_table {
  public:
-  health_view(std::size_t targets, duration ttl)
+  health_table(std::size_t targets, duration ttl)
       : local_(targets, check_state::unknown), ttl_(ttl) {}
 
   void set_local(std::size_t target, check_state state) { local_[target] = state; }
@@ -52,13 +52,13 @@ class health_view {
   std::vector<health_votes> count_votes() const;
 
  private:
-  struct peer_view {
+  struct tracked_peer {
     check_states states;
     time_point received_at;
   };
   check_states local_;
   duration ttl_;
-  std::map<node_id, peer_view> peers_;
+  std::map<node_id, tracked_peer> peers_;
   struct peer_history {
     view_version newest;
     /// The ids of the peer's earlier process starts, seen before the start in `newest`.

@@ -38,7 +38,7 @@ class zone_actor final : public node_actor {
   std::size_t index_of(std::string_view backend) const;
 
   zone_actor_setup setup_;
-  health_view view_;
+  health_table view_;
   std::vector<std::string> down_reasons_;
   std::vector<bool> healthy_;
   std::vector<metrics::gauge> alive_gauges_;

@@ -3,7 +3,7 @@
 ///
 /// Each node runs one zone actor, registered under zone_actor_key(). The actor owns a health
 /// checker, which probes the backends and reports each change in a check_changed message. The actor
-/// sends these results to the zone actors of the other nodes in HealthReport frames. A health_view
+/// sends these results to the zone actors of the other nodes in HealthReport frames. A health_table
 /// combines the results of all nodes by majority vote. A report expires after the heartbeat
 /// timeout, so the actor sends a report on every change and also several times per timeout.
 ///

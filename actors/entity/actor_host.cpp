@@ -5,7 +5,7 @@
 
 #include "actors/client/actor_transport.hpp"
 #include "actors/entity/actor_proxy.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <caf/actor_system.hpp>
 

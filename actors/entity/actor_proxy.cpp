@@ -38,16 +38,16 @@ class received_ids {
   std::uint64_t forgotten_ = 0;  ///< The highest id that `recent_` has dropped.
 };
 
-class actor_gateway final : public node_actor {
+class actor_proxy final : public node_actor {
  public:
-  actor_gateway(caf::actor_config& config, node_ptr context,
-                std::shared_ptr<const node_status_table> node_table)
+  actor_proxy(caf::actor_config& config, node_ptr context,
+              std::shared_ptr<const node_status_table> node_table)
       : node_actor(config, std::move(context)), node_table_(std::move(node_table)) {}
 
-  const char* name() const override { return "actor gateway"; }
+  const char* name() const override { return "actor proxy"; }
 
   caf::behavior make_behavior() override {
-    register_as(actor_gateway_key());
+    register_as(actor_proxy_key());
     return serve(
         dispatch_table{{on_frame<message::ActorRequest>(
                             [this](const frame& f, const understudy::sender&) { on_request(f); }),
@@ -189,7 +189,7 @@ void reply_to_actor_request(const node_context& node, const frame& request, acto
   const auto original = opened.body<message::ActorRequest>();
   const auto to = request.head().from;
   (void)node.send(to.node, make_frame<message::ActorReply>(
-                               {0, {node.id, actor_gateway_key()}, to.actor, {}}, [&](auto reply) {
+                               {0, {node.id, actor_proxy_key()}, to.actor, {}}, [&](auto reply) {
                                  reply.setNonce(original.getNonce());
                                  reply.setId(original.getId());
                                  switch (kind) {
@@ -205,9 +205,9 @@ void reply_to_actor_request(const node_context& node, const frame& request, acto
                                }));
 }
 
-caf::actor spawn_actor_gateway(caf::actor_system& system, const node_ptr& node,
-                               std::shared_ptr<const node_status_table> node_table) {
-  return system.spawn<actor_gateway>(node, std::move(node_table));
+caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
+                             std::shared_ptr<const node_status_table> node_table) {
+  return system.spawn<actor_proxy>(node, std::move(node_table));
 }
 
 }  // namespace understudy::entities

@@ -34,7 +34,7 @@ enum class actor_reply_kind { reply, rejection, undelivered, internal_error };
 void reply_to_actor_request(const node_context& node, const frame& request, actor_reply_kind kind,
                             std::string_view content);
 
-caf::actor spawn_actor_gateway(caf::actor_system& system, const node_ptr& node,
-                               std::shared_ptr<const node_status_table> node_table);
+caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
+                             std::shared_ptr<const node_status_table> node_table);
 
 }  // namespace understudy::entities

@@ -1,6 +1,6 @@
 #pragma once
-/// The actor that drives the background work of one service: delivers the messages of the outboxes,
-/// fires timers, and starts effects (effect_runner.hpp).
+/// The actor that drives the background work of one service: delivers the messages of the
+/// outboxes, fires timers, and starts effects (effect_runner.hpp).
 ///
 /// Every node runs a relay for each service with entities. A relay works on the partitions that its
 /// node leads. With leader-leader and leaderless replication, the first serving replica takes

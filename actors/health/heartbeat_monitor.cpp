@@ -4,8 +4,8 @@
 
 #include "actors/health/clock_skew_monitor.hpp"
 #include "actors/health/phi_accrual.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/node_discovered.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <algorithm>

@@ -4,18 +4,18 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/entity/crash_reporter.hpp"
-#include "actors/status/admin_actor.hpp"
 #include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
+#include "actors/http/backup_api.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "actors/http/token_api.hpp"
-#include "actors/http/backup_api.hpp"
+#include "actors/singleton/keys.hpp"
+#include "actors/status/admin_actor.hpp"
 #include "actors/status/group_requests.hpp"
 #include "actors/status/node_metrics.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
-#include "actors/singleton/keys.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
@@ -192,13 +192,13 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     const bool per_partition = parameter != request.query.end() && parameter->second == "true";
     if (const auto error = validate_query(request, {"partitions"}); !error.empty())
       return reply.send(error_response(400, error));
-    return with_node_view(reply, [this, reply, per_partition](const node_view& view) {
+    return with_node_snapshot(reply, [this, reply, per_partition](const node_snapshot& view) {
       reply.send({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
     });
   }
   if (path == "/readyz")
-    return with_node_view(
-        reply, [this, reply, access = http_access{*node_, request}](const node_view& view) {
+    return with_node_snapshot(
+        reply, [this, reply, access = http_access{*node_, request}](const node_snapshot& view) {
           auto reason = node_unready_reason(view, reported_);
           if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
           if (!access.allows(user_role::read))
@@ -265,14 +265,14 @@ void admin_api::handle_health(const http_reply& reply) const {
     understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
 }
 
-void admin_api::with_node_view(const http_reply& reply,
-                               std::function<void(const node_view&)> callback) const {
+void admin_api::with_node_snapshot(const http_reply& reply,
+                                   std::function<void(const node_snapshot&)> callback) const {
   reply.set_fallback(status_timeout, error_response(503, "the node does not respond"));
   if (auto admin = node_->registry->find(admin_key()))
-    understudy::post(admin,
-                     node_view_query{[reply, callback = std::move(callback)](const view_ptr& view) {
-                       reply.run_on_worker([view, callback] { callback(*view); });
-                     }});
+    understudy::post(admin, node_snapshot_query{
+                                [reply, callback = std::move(callback)](const snapshot_ptr& view) {
+                                  reply.run_on_worker([view, callback] { callback(*view); });
+                                }});
 }
 
 const service* admin_api::find_service(std::string_view name) const {
@@ -428,15 +428,15 @@ void admin_api::handle_leader_transfer(const std::string& service, const http_re
   const auto selected = parse_partition(service, request);
   if (!selected) return reply.send(error_response(400, selected.error().text));
   const std::string name{transfer.getNode().cStr()};
-  with_node_view(reply, [this, service, target = peer{node_id_of(name), name}, selected = *selected,
-                         reply](const node_view& view) {
+  with_node_snapshot(reply, [this, service, target = peer{node_id_of(name), name},
+                             selected = *selected, reply](const node_snapshot& view) {
     handle_leader_transfer(service, target, selected, view, reply);
   });
 }
 
 void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
                                        std::optional<std::uint32_t> partition,
-                                       const node_view& view, const http_reply& reply) const {
+                                       const node_snapshot& view, const http_reply& reply) const {
   if (!node_->has_node(target.id) && !has_member(view, service, target.name))
     return reply.send(error_response(400, "there is no node " + target.name +
                                               ", and no member of " + service + " has that name"));

@@ -50,7 +50,7 @@ class admin_api {
   void handle(http_request request, const http_reply& reply) const;
 
  private:
-  using view_ptr = std::shared_ptr<const node_view>;
+  using snapshot_ptr = std::shared_ptr<const node_snapshot>;
 
   void handle_get(const http_request& request, const http_reply& reply) const;
   void handle_post(const http_request& request, const http_reply& reply) const;
@@ -70,11 +70,11 @@ class admin_api {
   void handle_leader_transfer(const std::string& service, const http_request& request,
                               const http_reply& reply) const;
   void handle_leader_transfer(const std::string& service, const peer& target,
-                              std::optional<std::uint32_t> partition, const node_view& view,
+                              std::optional<std::uint32_t> partition, const node_snapshot& view,
                               const http_reply& reply) const;
   /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
-  void with_node_view(const http_reply& reply,
-                      std::function<void(const node_view&)> callback) const;
+  void with_node_snapshot(const http_reply& reply,
+                          std::function<void(const node_snapshot&)> callback) const;
   const service* find_service(std::string_view name) const;
   const service_config* find_config(std::string_view service) const;
   /// Returns true if the service is configured with replication. Uses the configuration, because

@@ -2,9 +2,9 @@
 
 #include <understudy/record.hpp>
 
+#include "actors/backup/backup_agent.hpp"
 #include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
-#include "actors/backup/backup_agent.hpp"
 
 #include <capnp/serialize.h>
 

@@ -2,8 +2,8 @@
 /// Carries the requests of the commands `backup` and `restore` over HTTP to a node's backup agent.
 /// The bodies are Cap'n Proto messages (backup.capnp). Every request needs the role `operate`.
 
-#include "actors/http/http_access.hpp"
 #include "actors/backup/agent_client.hpp"
+#include "actors/http/http_access.hpp"
 #include "runtime/net/http/http_server.hpp"
 
 namespace understudy::backup {

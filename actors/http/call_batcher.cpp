@@ -244,7 +244,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
   node_ptr node_;
   std::string service_;
-  caf::actor gateway_;
+  caf::actor proxy_;
   std::vector<execute_request> requests_;
   std::vector<call> calls_;      ///< One element per request, in the same order.
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().

@@ -1,8 +1,8 @@
 #include "actors/http/http_access.hpp"
 
 #include "actors/http/admin_responses.hpp"
-#include "runtime/service/key_set.hpp"
 #include "runtime/cluster/user_directory.hpp"
+#include "runtime/service/key_set.hpp"
 
 namespace understudy {
 

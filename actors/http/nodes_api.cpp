@@ -3,9 +3,9 @@
 #include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/status/cluster_health.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <capnp/serialize.h>
 

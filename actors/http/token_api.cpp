@@ -2,10 +2,11 @@
 
 #include "actors/http/admin_responses.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/join_token.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <nlohmann/json.hpp>

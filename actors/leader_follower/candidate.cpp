@@ -9,7 +9,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -177,4 +177,4 @@ caf::behavior candidate(candidate_actor* self) {
       }});
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -23,7 +23,7 @@
 #include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 struct candidate_state {
   static constexpr role role_kind = role::candidate;
@@ -46,4 +46,4 @@ struct candidate_state {
 /// Starts the election and returns the message handlers of the candidate role.
 caf::behavior candidate(candidate_actor* self);
 
-}  // namespace understudy
+}  // namespace understudy::raft

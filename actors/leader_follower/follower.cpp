@@ -17,7 +17,7 @@
 #include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -324,4 +324,4 @@ caf::behavior follower(follower_actor* self) {
                           }});
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

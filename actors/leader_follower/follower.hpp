@@ -21,7 +21,7 @@
 
 #include <set>
 
-namespace understudy {
+namespace understudy::raft {
 
 struct follower_state {
   static constexpr role role_kind = role::follower;
@@ -75,4 +75,4 @@ struct follower_state {
 /// Starts the election timer and returns the message handlers of the follower role.
 caf::behavior follower(follower_actor* self);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,7 +20,7 @@
 #include <string>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Size and rate limits of one Raft group.
 struct group_limits {
@@ -141,4 +141,4 @@ struct group {
 
 using group_ptr = std::shared_ptr<const group>;
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -17,7 +17,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -332,4 +332,4 @@ void start_heartbeats(leader_actor* self) {
   schedule_heartbeat(self);
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

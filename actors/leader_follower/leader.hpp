@@ -40,7 +40,7 @@
 
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The components of the leader. Each component owns its state, and reaches the store and the other
 /// components through the leader actor.
@@ -59,7 +59,7 @@ struct leader_state {
   heartbeat_rounds rounds;
 
   std::optional<uncommitted_state> uncommitted;
-  std::optional<understudy::request_batch> batch;
+  std::optional<raft::request_batch> batch;
   commit_pipeline pipeline;
   request_queue requests;
 
@@ -68,7 +68,7 @@ struct leader_state {
   quorum_loss_detector quorum_loss;
   leadership_transfer transfer;
   leader_balancer balancer;
-  understudy::quiescence quiescence;
+  raft::quiescence quiescence;
 };
 
 /// Appends the first entry of the epoch, starts heartbeats and returns the message handlers of the
@@ -77,4 +77,4 @@ caf::behavior leader(leader_actor* self);
 /// Sends a heartbeat to all followers now and schedules periodic heartbeats.
 void start_heartbeats(leader_actor* self);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -5,15 +5,15 @@
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -176,7 +176,7 @@ class startup_recovery {
 
   result<std::unique_ptr<replica_store>> run() {
     // The log may be scanned and quarantined without being opened.
-    if (auto flushed = flush_journal(*ports_.disk, limits_.log.journal.get(), directory_); !flushed)
+    if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
       return flushed.error();
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
@@ -215,7 +215,7 @@ class startup_recovery {
   /// synced at this point. The current boot id is persisted before the replica can acknowledge any
   /// further unsynced entry.
   result<std::unique_ptr<replica_store>> resume(std::unique_ptr<replica_store> store,
-                                                understudy::recovery_state recovery) {
+                                                raft::recovery_state recovery) {
     const bool lost_unsynced =
         limits_.log.tail_state == unsynced_tail::lost && !mutant(bug::boot_id_ignored);
     if (!lost_unsynced && !maybe_rolled_back_ && recovery.boot_id == boot_id_)
@@ -240,7 +240,7 @@ class startup_recovery {
 
   /// Marks the replica as rolled back because the files are a restored backup or a copy from
   /// another replica.
-  void mark_rolled_back(understudy::recovery_state& recovery) {
+  void mark_rolled_back(raft::recovery_state& recovery) {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
@@ -254,7 +254,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> with_recovery_state(std::unique_ptr<replica_store> store,
-                                                             understudy::recovery_state recovery) {
+                                                             raft::recovery_state recovery) {
     store->recovery = std::move(recovery);
     store->recovery_path = recovery_path_;
     return store;
@@ -265,11 +265,10 @@ class startup_recovery {
   /// the replica must recover, as after a corruption of the file.
   result<std::unique_ptr<replica_store>> initialize(std::unique_ptr<replica_store> store,
                                                     bool empty) {
-    understudy::recovery_state initial{
-        .kind = empty ? recovery_kind::fresh : recovery_kind::recovering,
-        .disk_id = new_disk_id(),
-        .initial_members = {},
-        .boot_id = boot_id_};
+    raft::recovery_state initial{.kind = empty ? recovery_kind::fresh : recovery_kind::recovering,
+                                 .disk_id = new_disk_id(),
+                                 .initial_members = {},
+                                 .boot_id = boot_id_};
     if (mutant(bug::votes_after_disk_loss)) initial.kind = recovery_kind::member;
     if (maybe_rolled_back_)
       mark_rolled_back(initial);
@@ -287,10 +286,10 @@ class startup_recovery {
   /// old file is touched.
   result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
     coverage_mark(coverage_point::data_corrupted);
-    understudy::recovery_state next{.kind = recovery_kind::recovering,
-                                    .disk_id = new_disk_id(),
-                                    .initial_members = {},
-                                    .boot_id = boot_id_};
+    raft::recovery_state next{.kind = recovery_kind::recovering,
+                              .disk_id = new_disk_id(),
+                              .initial_members = {},
+                              .boot_id = boot_id_};
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
       return stored.error();
@@ -367,4 +366,4 @@ result<std::unique_ptr<replica_store>> load_store(const ports& node_ports,
   return loaded;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -12,7 +12,7 @@
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/store.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Opens the store whose change log is in `directory`. Blocks on disk I/O, so call this function
 /// from an executor job. Errors: corrupted if the store cannot be opened even after quarantine,
@@ -38,4 +38,4 @@ std::string recovery_state_file(const std::string& log_directory);
 /// Returns the directory of the loss journal: "lists/log" -> "lists/losses".
 std::string loss_directory(const std::string& log_directory);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -18,7 +18,7 @@
 #include "messages/request.capnp.h"
 #include "messages/snapshot.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -261,7 +261,7 @@ void role_base::run_export_step(const export_snapshot& request) {
       failure{errc::unreachable, "the replica has no complete copy of the records"});
 }
 
-replica_view role_base::view() const {
+inspected_replica role_base::view() const {
   // A role that is ending serves no requests, however long the role waits for the disk.
   const auto shown_role = is_ending() ? "ending" : role_name(static_cast<message::Role>(role_));
   const auto& members = configuration();
@@ -336,7 +336,7 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& member = current.members()[i];
     list[i].setName(member.name);
-    list[i].setKind(std::string{understudy::name_of(member.kind)});
+    list[i].setKind(std::string{raft::name_of(member.kind)});
     const auto* known = member.address.empty() ? nullptr : cluster->find(member.node);
     list[i].setAddress(known != nullptr && !known->address.empty() ? known->address
                                                                    : member.address);
@@ -398,4 +398,4 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
     status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -22,7 +22,7 @@
 
 #include "messages/status.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The arguments with which the supervisor starts a role actor.
 struct role_args {
@@ -61,16 +61,14 @@ class role_base : public supervised_role, public inspectable {
   const replica_store& store() const { return *store_; }
   change_log& log() { return *store_->log; }
   understudy::epoch epoch() const { return store_->epoch(); }
-  const understudy::group& group() const { return *group_; }
+  const raft::group& group() const { return *group_; }
   const std::string& start_reason() const { return args_.reason; }
   bool started_by_transfer() const { return args_.transfer; }
   /// Returns the leader last passed to announce_leader(), or none if no leader is known.
   node_id leader() const { return leader_; }
   bool is_leader() const { return leader_ == node().id; }
   /// Returns the latest group configuration in this replica's log, whether committed or not.
-  const understudy::group_configuration& configuration() const {
-    return store_->configurations.latest();
-  }
+  const raft::group_configuration& configuration() const { return store_->configurations.latest(); }
   /// Returns true if an operator's removal of this node from the group is committed, so the replica
   /// receives no more writes. Returns false for a node that was never added, because such a node
   /// has no stale data, and for a replica that a move has removed.
@@ -151,7 +149,7 @@ class role_base : public supervised_role, public inspectable {
   caf::behavior serve_role(dispatch_table table, role_hooks hooks = {});
 
   // -- Implementation of `inspectable`, used by the simulator's checks.
-  replica_view view() const override;
+  inspected_replica view() const override;
   std::optional<std::uint64_t> entry_digest(log_index index) const override;
   std::optional<std::int64_t> entry_time_ms(log_index index) const override;
   std::uint64_t state_digest() const override;
@@ -219,4 +217,4 @@ class role_actor final : public role_base {
   behavior_function make_behavior_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -16,7 +16,7 @@
 
 #include <caf/actor_system.hpp>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -32,7 +32,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   if (const auto assigned = spec.current_assignment(); assigned && !node->view()->is_provisional)
     spec.added_at = assigned->since(node->id);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
-  spec.limits.log.journal = node->journal;
+  spec.limits.log.redo = node->redo;
   spec.handler_times = {*node, spec.service.name()};
   spec.commit_times = commit_histogram(node->metrics.get(), spec.service.name());
   return system.spawn<role_supervisor>(node, std::make_shared<const group>(std::move(spec)));
@@ -225,4 +225,4 @@ void role_supervisor::update_leader_gauge(bool is_leader) {
   if (is_leader != std::exchange(is_leader_, is_leader)) leader_partitions_.add(is_leader ? 1 : -1);
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

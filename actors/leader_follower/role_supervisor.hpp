@@ -24,7 +24,7 @@
 #include "actors/replica/basic_role_supervisor.hpp"
 #include "actors/replica/leader_tracker.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Starts the replica of a group on `node`. The replica opens its store and starts as a follower,
 /// or in the bootstrap role if the data directory is empty. The name, directory and replica key in
@@ -65,4 +65,4 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   std::unique_ptr<replica_store> closing_store_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -23,7 +23,7 @@
 #include <string_view>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 enum class role : unsigned char {
   bootstrap = static_cast<unsigned char>(message::Role::BOOTSTRAP),
@@ -81,4 +81,4 @@ struct leader_update {
 /// leadership.
 struct stop_request {};
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -7,7 +7,7 @@
 
 #include <string_view>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -156,4 +156,4 @@ void replica_store::resolve_losses_from_snapshot() {
   });
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,9 +20,9 @@
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "actors/replica/catch_up_tracker.hpp"
 #include "actors/replica/change_feed.hpp"
+#include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
@@ -31,7 +31,7 @@
 #include <optional>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 struct loaded_snapshot;
 
@@ -77,9 +77,9 @@ struct replica_store {
   /// consistent. Snapshots are written while the records keep changing.
   log_index consistent_index;
   std::uint64_t bytes_since_snapshot = 0;  ///< Bytes of entries applied since the last snapshot.
-  std::unique_ptr<understudy::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
-  std::optional<change_feed> feed;                          ///< Empty until the first role starts.
-  understudy::recovery_state recovery;
+  std::unique_ptr<raft::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
+  std::optional<change_feed> feed;                    ///< Empty until the first role starts.
+  raft::recovery_state recovery;
   /// The Raft vote rescued from a log that was set aside because it had diverged from the leader's
   /// log. The follower writes the vote into its new log before replying to a leader. Otherwise the
   /// replica could vote twice in one epoch.
@@ -146,4 +146,4 @@ struct replica_store {
   std::vector<state_change> changes_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

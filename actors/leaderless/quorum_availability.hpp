@@ -6,7 +6,7 @@
 /// period. Requests wait during that period, so a restart or a short outage causes no errors.
 
 #include "actors/multi_writer/replication/replication_progress.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <functional>
 #include <optional>

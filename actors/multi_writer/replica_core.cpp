@@ -95,7 +95,7 @@ void replica_core::enter(replica_phase next) {
 
 void replica_core::open(bool quarantine) {
   auto journaled_group = group_;
-  journaled_group.limits.log.journal = self_.node().journal;
+  journaled_group.limits.log.redo = self_.node().redo;
   self_.run_job(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,

@@ -9,7 +9,7 @@
 
 namespace understudy::multi_writer {
 
-replica_view replica_inspection::view() const {
+inspected_replica replica_inspection::view() const {
   const auto& applied = store_.records().applied();
   std::string vector;
   applied.encode(vector);

@@ -22,7 +22,7 @@ class replica_inspection final : public inspectable {
         store_(local_store),
         is_serving_(std::move(is_serving)) {}
 
-  replica_view view() const override;
+  inspected_replica view() const override;
   void check_invariants() const override;
   std::optional<std::uint64_t> entry_digest(log_index) const override { return std::nullopt; }
   std::optional<std::int64_t> entry_time_ms(log_index) const override { return std::nullopt; }

@@ -25,9 +25,4 @@ namespace understudy {
 
 caf::actor spawn_cluster_id_actor(caf::actor_system& system, const node_ptr& node);
 
-/// Notifies the link broker (the actor that owns the TCP connections to other nodes) that this node
-/// has learned its cluster id. The link broker then disconnects the peers whose handshake contained
-/// a different cluster id.
-struct cluster_id_known {};
-
 }  // namespace understudy

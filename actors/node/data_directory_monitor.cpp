@@ -1,6 +1,7 @@
 #include "actors/node/data_directory_monitor.hpp"
 
 #include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/node/former_member.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -15,15 +16,6 @@ namespace understudy {
 namespace {
 
 constexpr duration check_interval = std::chrono::seconds{1};
-
-/// Tells the monitor that the node is no longer a member of its cluster.
-struct membership_ended {
-  std::string text;  ///< The explanation for the operator.
-};
-
-actor_key data_directory_monitor_key() {
-  return actor_key_of("data directory monitor");
-}
 
 class data_directory_monitor final : public node_actor {
  public:
@@ -73,24 +65,13 @@ class data_directory_monitor final : public node_actor {
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
   if (!disk.is_in_place()) {
-    if (node->journal) node->journal->abandon_files();
+    if (node->redo) node->redo->abandon_files();
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
   }
   if (auto usable = check_recovery_marks(disk); !usable)
     throw std::runtime_error{usable.error().text};
   return system.spawn<data_directory_monitor>(node);
-}
-
-void stop_as_former_member(const node_context& node, const std::string& successor) {
-  node.identity->set_successor(successor);
-  post(node.registry->find(data_directory_monitor_key()),
-       membership_ended{former_member_text(node.name, successor)});
-}
-
-void stop_as_removed_node(const node_context& node) {
-  post(node.registry->find(data_directory_monitor_key()),
-       membership_ended{removed_node_text(node.name)});
 }
 
 }  // namespace understudy

@@ -18,13 +18,4 @@ namespace understudy {
 /// it as this node's. Throws std::runtime_error if the directory cannot be taken over.
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node);
 
-/// Marks the data directory as the directory of a former member (recovery_marks.hpp), and makes the
-/// node exit with an error. Call when the configured node `successor` has rejected this node with a
-/// cluster id that supersedes this node's id.
-void stop_as_former_member(const node_context& node, const std::string& successor);
-
-/// Marks the data directory and stops the node, because an operator has removed the node from the
-/// cluster. Thread-safe.
-void stop_as_removed_node(const node_context& node);
-
 }  // namespace understudy

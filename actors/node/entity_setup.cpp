@@ -6,7 +6,7 @@
 #include "actors/partitions/replica_factory.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <algorithm>
 #include <set>

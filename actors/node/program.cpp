@@ -1,27 +1,27 @@
 #include "actors/node/program.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
+#include "actors/backup/backup_agent.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/cluster/metadata_group.hpp"
+#include "actors/cluster/node_announcer.hpp"
+#include "actors/cluster/view_agent.hpp"
 #include "actors/entity/actor_proxy.hpp"
 #include "actors/entity/crash_reporter.hpp"
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
-#include "actors/status/admin_actor.hpp"
-#include "actors/backup/backup_agent.hpp"
-#include "actors/status/dashboard/dashboard_actor.hpp"
-#include "actors/node/entity_setup.hpp"
 #include "actors/health/heartbeat_monitor.hpp"
-#include "actors/cluster/metadata_group.hpp"
-#include "actors/cluster/node_announcer.hpp"
-#include "actors/cluster/view_agent.hpp"
+#include "actors/node/cluster_id_actor.hpp"
+#include "actors/node/data_directory_monitor.hpp"
+#include "actors/node/entity_setup.hpp"
 #include "actors/partitions/partition_manager.hpp"
-#include "actors/status/node_metrics.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "actors/router/router_actor.hpp"
-#include "actors/node/cluster_id_actor.hpp"
+#include "actors/status/admin_actor.hpp"
+#include "actors/status/dashboard/dashboard_actor.hpp"
+#include "actors/status/node_metrics.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
-#include "actors/node/data_directory_monitor.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
@@ -173,9 +173,8 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
         {.name = "crash reporter", .start = start_with(entities::spawn_crash_reporter, node)});
   if (std::ranges::any_of(plan->application.actors,
                           [](const app_actor& each) { return each.receiver.has_value(); }))
-    children.push_back(
-        {.name = "actor gateway",
-         .start = start_with(entities::spawn_actor_gateway, node, plan->node_table)});
+    children.push_back({.name = "actor proxy",
+                        .start = start_with(entities::spawn_actor_proxy, node, plan->node_table)});
   if (has_entities)
     children.push_back({.name = "watch hub", .start = start_with(entities::spawn_watch_hub, node)});
   return children;
@@ -352,7 +351,7 @@ node_program make_program(const app& application, const cluster_config& config,
             *node, with_all_groups(*shared.config, shared.application, *node));
         !published)
       throw std::runtime_error{published.error().text};
-    node->journal = make_sync_journal(*node, shared.config->log.segment_bytes);
+    node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,

@@ -14,7 +14,7 @@ namespace understudy {
 
 namespace {
 
-std::string describe_log(const std::string& node, const replica_inventory& found) {
+std::string describe_log(const std::string& node, const raft::replica_inventory& found) {
   auto text = fmt::format("{} keeps the log up to entry {}", node, found.last_index.value);
   if (found.last_entry_ms > 0) text += ", written at " + utc_text(found.last_entry_ms / 1000);
   text += ". ALL LATER WRITES ARE LOST, even if they were acknowledged.";
@@ -60,14 +60,14 @@ service_config stopped_node::metadata_settings() {
   return {.name = std::string{metadata_group_name}};
 }
 
-stopped_replica stopped_node::replica_of(const service_config& settings,
+raft::stopped_replica stopped_node::replica_of(const service_config& settings,
                                          std::uint32_t partition) const {
   return {.storage = ports_.disk,
           .random = ports_.random,
           .log = ports_.log,
           .now_ms = now_ms_,
           .directory = log_directory_of(settings.name, {partition, settings.partitions}),
-          .limits = partition_limits(limits_of(config_, settings), settings.partitions),
+          .limits = raft::partition_limits(limits_of(config_, settings), settings.partitions),
           .engine = settings.state == state_kind::rocksdb ? rocks_engine() : memory_engine()};
 }
 
@@ -77,24 +77,25 @@ result<cluster_view> stopped_node::stored_view() const {
   return stored;
 }
 
-result<replica_inventory> stopped_node::inspect_raft_replica(const cluster_view& view,
+result<raft::replica_inventory> stopped_node::inspect_raft_replica(const cluster_view& view,
                                                              const service_config& settings,
                                                              std::uint32_t partition) const {
   const auto replica = replica_of(settings, partition);
   const auto state = inspect_replica_directory(storage(), parent_of(replica.directory));
   if (!state) return state.error();
   const auto target = demanded_directory(view, settings, partition, id());
-  if (target.since == 0 || needs_deletion(*state, target)) return replica_inventory{};
+  if (target.since == 0 || needs_deletion(*state, target)) return raft::replica_inventory{};
   auto found = take_inventory(replica);
   if (found || found.error().code != errc::corrupted) return found;
-  return unfit_replica("the data of " + group_name(settings.name, {partition, settings.partitions}) +
+  return unfit_replica("the data of " +
+                           group_name(settings.name, {partition, settings.partitions}) +
                            " is damaged: " + found.error().text,
                        settings, partition);
 }
 
 result<std::string> stopped_node::describe_raft_replica(const service_config& settings,
                                                         std::uint32_t partition,
-                                                        const replica_inventory& found) const {
+                                                        const raft::replica_inventory& found) const {
   const auto group = group_name(settings.name, {partition, settings.partitions});
   if (config_.find_node(name_)->priority == 0)
     return failure{errc::invalid_input, name_ + " has priority = 0 and would never lead " +
@@ -115,8 +116,9 @@ status stopped_node::force_raft_group(const cluster_view& view, const service_co
                                       std::uint32_t partition) const {
   const auto replica = replica_of(settings, partition);
   // The partition manager would otherwise delete the new log together with outdated files.
-  const auto updated = update_replica_directory(ports_.disk, parent_of(replica.directory),
-                                                demanded_directory(view, settings, partition, id()));
+  const auto updated =
+      update_replica_directory(ports_.disk, parent_of(replica.directory),
+                               demanded_directory(view, settings, partition, id()));
   if (!updated) return updated.error();
   return make_sole_member(replica, name_, to_string(config_.find_node(name_)->address));
 }

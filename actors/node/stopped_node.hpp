@@ -34,13 +34,13 @@ class stopped_node {
 
   /// Returns the contents of a Raft replica. A replica that `view` does not assign to the node is
   /// empty. Fails if the replica is damaged.
-  result<replica_inventory> inspect_raft_replica(const cluster_view& view,
+  result<raft::replica_inventory> inspect_raft_replica(const cluster_view& view,
                                                  const service_config& settings,
                                                  std::uint32_t partition) const;
   /// Returns the sentences that tell the operator what remains if the replica `found` becomes the
   /// only member. Fails if the replica is a witness, is incomplete or may not lead.
   result<std::string> describe_raft_replica(const service_config& settings, std::uint32_t partition,
-                                            const replica_inventory& found) const;
+                                            const raft::replica_inventory& found) const;
   /// Makes the node the only member of a Raft group that `view` assigns to the node.
   status force_raft_group(const cluster_view& view, const service_config& settings,
                           std::uint32_t partition) const;
@@ -50,7 +50,7 @@ class stopped_node {
   status run_marked(const std::function<status()>& steps) const;
 
  private:
-  stopped_replica replica_of(const service_config& settings, std::uint32_t partition) const;
+  raft::stopped_replica replica_of(const service_config& settings, std::uint32_t partition) const;
 
   const cluster_config& config_;
   std::string name_;

@@ -4,10 +4,10 @@
 #include "actors/partitions/replica_directory.hpp"
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/partition_files.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>

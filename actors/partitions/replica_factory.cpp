@@ -1,9 +1,9 @@
 #include "actors/partitions/replica_factory.hpp"
 
+#include "actors/cluster/metadata_group.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
-#include "actors/cluster/metadata_group.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
@@ -21,10 +21,10 @@ void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
   if (node.memory) buffer_bytes = node.memory->buffer_bytes(buffer_bytes);
 }
 
-group make_raft_group(const node_context& node, const replica_environment& environment,
+raft::group make_raft_group(const node_context& node, const replica_environment& environment,
                       const service& definition, const service_config& settings,
                       const partition_id& partition) {
-  group made{.service = definition,
+  raft::group made{.service = definition,
              .partition = partition,
              .monitor = node.registry->find(monitor_key()),
              .limits = limits_of(*environment.config, settings),
@@ -42,11 +42,11 @@ group make_raft_group(const node_context& node, const replica_environment& envir
 }
 
 /// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
-caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node, group made) {
+caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node, raft::group made) {
   made.limits.log.segment_bytes = 256u << 10;
   made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
   made.on_commit = {};
-  return spawn_replica(system, metadata::replica_context(node), std::move(made));
+  return raft::spawn_replica(system, metadata::replica_context(node), std::move(made));
 }
 
 multi_writer::group make_multi_writer_group(const cluster_view& view,
@@ -54,7 +54,7 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                                             const service& definition,
                                             const service_config& settings,
                                             const partition_id& partition) {
-  const auto limits = partition_limits(limits_of(*environment.config, settings), partition.count);
+  const auto limits = raft::partition_limits(limits_of(*environment.config, settings), partition.count);
   const auto& traits = traits_of(settings.replication);
   return {.service = definition,
           .partition = partition,
@@ -88,9 +88,9 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
 
 }  // namespace
 
-group_limits limits_of(const cluster_config& config, const service_config& settings) {
+raft::group_limits limits_of(const cluster_config& config, const service_config& settings) {
   const auto& log = config.log;
-  group_limits limits;
+  raft::group_limits limits;
   limits.frame_bytes = config.link.max_frame;
   limits.entry_bytes = config.link.max_frame / 4;
   limits.snapshot_bytes = log.snapshot_bytes;
@@ -135,7 +135,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
       auto made = make_raft_group(*node, environment, definition, settings, partition);
       if (definition.name() == metadata_group_name)
         return spawn_metadata_replica(system, *node, std::move(made));
-      return spawn_replica(system, node, std::move(made));
+      return raft::spawn_replica(system, node, std::move(made));
     }
     case replication_pattern::leader_leader:
     case replication_pattern::leaderless:

@@ -16,7 +16,9 @@
 
 namespace understudy {
 
+namespace raft {
 struct group_limits;
+}
 
 /// The parts of a program and of its configuration that all replicas of a node need.
 struct replica_environment {
@@ -31,7 +33,7 @@ struct replica_environment {
 service_config settings_of(const cluster_config& config, const std::string& name);
 
 /// Returns the limits of a whole service, before their division among the partitions.
-group_limits limits_of(const cluster_config& config, const service_config& settings);
+raft::group_limits limits_of(const cluster_config& config, const service_config& settings);
 
 /// Returns the merge rules of the records of `definition`.
 /// @throws std::invalid_argument if the merge annotations of a record type are invalid.

@@ -1,7 +1,7 @@
 #include "actors/replica/change_feed.hpp"
 
 #include "actors/replica/snapshots/snapshot_export.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <stdexcept>
 #include <utility>

@@ -9,7 +9,7 @@
 #include "runtime/mutants.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_limit.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <optional>
 

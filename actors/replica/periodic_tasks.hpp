@@ -4,7 +4,7 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <functional>
 #include <optional>

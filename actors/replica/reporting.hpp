@@ -2,11 +2,11 @@
 /// Status fields, metrics and operator messages that the replicas of all replication patterns
 /// share.
 
+#include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/loss_journal/loss_journal.hpp"
 
 #include <string>
 #include <vector>

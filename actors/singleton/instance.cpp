@@ -2,7 +2,7 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <algorithm>
 #include <stdexcept>

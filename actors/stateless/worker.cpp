@@ -4,7 +4,7 @@
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "actors/replica/replica_interface.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <caf/actor_system.hpp>

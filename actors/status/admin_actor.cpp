@@ -41,7 +41,7 @@ class admin_actor final : public node_actor {
          }),
          members_client_->handler()}};
     return serve(std::move(table),
-                 {[this](const node_view_query& query) { collect_status(query); },
+                 {[this](const node_snapshot_query& query) { collect_status(query); },
                   [this](const leader_transfer_command& command) { start_transfer(command); },
                   [this](const members_change_command& members_command) {
                     members_client_->submit(members_command.change, members_command.timeout,
@@ -65,7 +65,7 @@ class admin_actor final : public node_actor {
   };
   using transfer_iterator = std::map<std::uint64_t, pending_transfer>::iterator;
 
-  void collect_status(const node_view_query& query) {
+  void collect_status(const node_snapshot_query& query) {
     view_callbacks_.push_back(query.callback);
     if (view_callbacks_.size() > 1) return;
     statuses_.clear();
@@ -111,15 +111,15 @@ class admin_actor final : public node_actor {
 
   void publish_view() {
     ++round_;
-    node_view next{node_table_->snapshot(),
-                   std::exchange(statuses_, {}),
-                   now(),
-                   now() - started_at_,
-                   node().id,
-                   node().view()};
+    node_snapshot next{node_table_->snapshot(),
+                       std::exchange(statuses_, {}),
+                       now(),
+                       now() - started_at_,
+                       node().id,
+                       node().view()};
     if (const auto group = next.services.extract(std::string{metadata_group_name}))
       next.metadata = group.mapped().begin()->second;
-    const auto view = std::make_shared<const node_view>(std::move(next));
+    const auto view = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& callback : std::exchange(view_callbacks_, {})) callback(view);
   }
 
@@ -212,10 +212,10 @@ class admin_actor final : public node_actor {
   std::shared_ptr<const node_status_table> node_table_;
   time_point started_at_;
   std::uint64_t round_ = 1;
-  std::map<std::string, service_view> statuses_;
+  std::map<std::string, replica_statuses> statuses_;
   std::vector<actor_key> unqueried_replicas_;  ///< Replicas that still need a StatusRequest.
   std::size_t outstanding_ = 0;                ///< The number of missing status replies.
-  std::vector<decltype(node_view_query::callback)> view_callbacks_;
+  std::vector<decltype(node_snapshot_query::callback)> view_callbacks_;
   std::uint64_t last_transfer_id_ = 0;
   std::map<std::uint64_t, pending_transfer> pending_transfers_;
 };

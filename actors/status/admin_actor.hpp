@@ -3,7 +3,7 @@
 ///
 /// Each node runs one admin actor, registered under admin_key(). Any thread may send these
 /// messages:
-/// - node_view_query: the actor sends StatusRequest to every local replica and collects the
+/// - node_snapshot_query: the actor sends StatusRequest to every local replica and collects the
 ///   ServiceStatus replies. Concurrent queries share one result. The result omits replicas that do
 ///   not reply within 500 ms.
 /// - leader_transfer_command: the actor sends WatchLeader to the local replica and TransferRequest
@@ -37,13 +37,13 @@ struct reported_service {
 
 /// The message::ServiceStatus frames of a service's local replicas, keyed by partition index. A
 /// replica that did not reply has no entry.
-using service_view = std::map<std::uint32_t, frame>;
+using replica_statuses = std::map<std::uint32_t, frame>;
 
 /// A snapshot of the status of one node.
-struct node_view {
+struct node_snapshot {
   std::vector<node_status> peers;  ///< The liveness of the other nodes.
   /// Keyed by service name. Omits a service if no local replica replied.
-  std::map<std::string, service_view> services;
+  std::map<std::string, replica_statuses> services;
   time_point now{};
   duration uptime{};
   node_id node = {};  ///< The node that the snapshot describes.
@@ -53,8 +53,8 @@ struct node_view {
 };
 
 /// Requests a snapshot of the node's status.
-struct node_view_query {
-  std::function<void(const std::shared_ptr<const node_view>&)> callback;
+struct node_snapshot_query {
+  std::function<void(const std::shared_ptr<const node_snapshot>&)> callback;
 };
 
 /// Requests a membership change of one Raft group.

@@ -1,9 +1,9 @@
 #include "actors/status/group_requests.hpp"
 
-#include "actors/status/admin_actor.hpp"
 #include "actors/http/admin_responses.hpp"
-#include "runtime/node/controller_client.hpp"
+#include "actors/status/admin_actor.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 #include <memory>

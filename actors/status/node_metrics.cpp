@@ -8,8 +8,8 @@
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/service/receiver_info.hpp"
 #include "runtime/live/process_metrics.hpp"
+#include "runtime/service/receiver_info.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
 #include <algorithm>
@@ -39,7 +39,7 @@ void name_request_types(telemetry& recorder, const service& definition) {
 /// Adds the lag of each peer behind the local replicas: the maximum in seconds and the sum in
 /// entries over all partitions. Only leaders and multi-writer replicas know the lag of their peers.
 void add_replication_lag(metrics& registry, const std::string& local_node,
-                         const std::string& service_name, const service_view& replicas) {
+                         const std::string& service_name, const replica_statuses& replicas) {
   std::map<std::string, std::pair<std::uint64_t, std::uint64_t>> lag_by_peer;
   for (const auto& [partition, status_frame] : replicas) {
     opened_frame opened{status_frame};
@@ -64,7 +64,7 @@ void add_replication_lag(metrics& registry, const std::string& local_node,
 }
 
 /// Adds the metrics about the cluster view and the metadata group.
-void add_view_metrics(metrics& registry, const std::string& local_node, const node_view& view) {
+void add_view_metrics(metrics& registry, const std::string& local_node, const node_snapshot& view) {
   const auto& cluster = *view.cluster;
   if (!is_elastic(cluster)) return;
   const auto set = [&](const char* name, const char* help, std::uint64_t value,
@@ -97,7 +97,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
 
 http_response metrics_response(std::string text, const std::string& local_node,
                                const std::vector<reported_service>& services,
-                               const node_view& view) {
+                               const node_snapshot& view) {
   metrics registry;
   for (const auto& each : services)
     registry
@@ -132,13 +132,14 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   metrics process;
   add_process_metrics(process);
   const auto respond = [text = node.metrics->text() + process.text(), name = node.name,
-                        services](const node_view& view) {
+                        services](const node_snapshot& view) {
     return metrics_response(text, name, services, view);
   };
   const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(respond({}));
   reply.set_fallback(scrape_view_timeout, respond({}));
-  post(admin, node_view_query{[reply, respond](const std::shared_ptr<const node_view>& view) {
+  post(admin,
+       node_snapshot_query{[reply, respond](const std::shared_ptr<const node_snapshot>& view) {
          reply.run_on_worker([reply, respond, view] { reply.send(respond(*view)); });
        }});
 }

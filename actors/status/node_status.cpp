@@ -5,9 +5,9 @@
 #include "actors/status/cluster_health.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/resource_status.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
-#include "runtime/cluster/user_directory.hpp"
 
 #include <capnp/message.h>
 
@@ -24,8 +24,8 @@ std::string dial_error_of(const node_context& node, node_id other) {
   return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
 }
 
-void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, const peer& subject,
-               const node_context& context) {
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view,
+               const peer& subject, const node_context& context) {
   const bool self = subject.id == context.id;
   out.setName(subject.name);
   out.setState(self ? "alive" : "unknown");
@@ -43,7 +43,7 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_view& view, co
   }
 }
 
-std::vector<peer> configured_and_added_nodes(const node_context& node, const node_view& view) {
+std::vector<peer> configured_and_added_nodes(const node_context& node, const node_snapshot& view) {
   auto peers = node.nodes();
   if (is_elastic(*view.cluster)) return peers;
   for (const auto& peer_status : view.peers)
@@ -67,7 +67,7 @@ bool has_other_users(const user_directory& users, const cluster_view& view) {
   return !own.empty() && !view.users.text.empty() && own != view.users.text;
 }
 
-void fill_services(message::NodeStatus::Builder out, const node_view& view,
+void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
                    const std::vector<reported_service>& services, const std::string& node,
                    bool per_partition) {
   auto list = out.initServices(static_cast<unsigned>(services.size()));
@@ -93,7 +93,7 @@ void fill_services(message::NodeStatus::Builder out, const node_view& view,
 }  // namespace
 
 void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
-                      const node_view& view, const std::vector<reported_service>& services,
+                      const node_snapshot& view, const std::vector<reported_service>& services,
                       bool per_partition) {
   status.setNode(node.name);
   status.setCluster(node.cluster);
@@ -121,7 +121,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   add_resource_status(node, status);
 }
 
-std::string node_status_json(const node_context& node, const node_view& view,
+std::string node_status_json(const node_context& node, const node_snapshot& view,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension) {
   capnp::MallocMessageBuilder arena;
@@ -131,14 +131,14 @@ std::string node_status_json(const node_context& node, const node_view& view,
   return to_json(status.asReader());
 }
 
-std::string controller_of(const node_view& view) {
+std::string controller_of(const node_snapshot& view) {
   if (!view.metadata) return {};
   opened_frame opened{*view.metadata};
   const auto status = opened.body<message::ServiceStatus>();
   return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
 }
 
-std::string dial_errors_text(const node_context& node, const node_view& view) {
+std::string dial_errors_text(const node_context& node, const node_snapshot& view) {
   std::string text;
   for (const auto& each : configured_and_added_nodes(node, view))
     if (const auto error = dial_error_of(node, each.id); !error.empty())
@@ -146,7 +146,7 @@ std::string dial_errors_text(const node_context& node, const node_view& view) {
   return text;
 }
 
-std::string services_with_full_disk(const node_view& view) {
+std::string services_with_full_disk(const node_snapshot& view) {
   std::string names;
   for (const auto& [service, statuses] : view.services) {
     const bool full = std::ranges::any_of(statuses, [](const auto& each) {
@@ -159,7 +159,7 @@ std::string services_with_full_disk(const node_view& view) {
   return names;
 }
 
-bool has_member(const node_view& view, const std::string& service, std::string_view name) {
+bool has_member(const node_snapshot& view, const std::string& service, std::string_view name) {
   const auto it = view.services.find(service);
   if (it == view.services.end()) return false;
   for (const auto& [partition, status_frame] : it->second) {

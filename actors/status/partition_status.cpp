@@ -82,15 +82,16 @@ bool is_led_by(service_status::Reader status, const std::string& node) {
   return !node.empty() && status.getLeader() == node;
 }
 
-bool stores_partition(const node_view& view, const std::string& service, std::uint32_t partition) {
+bool stores_partition(const node_snapshot& view, const std::string& service,
+                      std::uint32_t partition) {
   const auto* row = view.cluster->find_assignment(service, partition);
   return row == nullptr || row->involves(view.node);
 }
 
 void fill_partitioned(service_status::Builder out, const reported_service& service,
-                      const node_view& view, const std::string& node, bool per_partition) {
+                      const node_snapshot& view, const std::string& node, bool per_partition) {
   const auto found = view.services.find(service.name);
-  const service_view none;
+  const replica_statuses none;
   const auto& statuses = found == view.services.end() ? none : found->second;
   out.setName(service.name);
   out.setRole(message::Role::PARTITIONED);
@@ -154,7 +155,8 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   return name + ": this replica is " + std::string{role_name(status.getRole())};
 }
 
-std::vector<std::uint32_t> partitions_led_by(const service_view& view, const std::string& node) {
+std::vector<std::uint32_t> partitions_led_by(const replica_statuses& view,
+                                             const std::string& node) {
   std::vector<std::uint32_t> led;
   for (const auto& [partition, status_frame] : view) {
     opened_frame opened{status_frame};

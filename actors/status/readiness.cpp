@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::chrono::seconds metadata_election_wait{15};
 
-bool hears_majority(const node_view& view, const assignment& row) {
+bool hears_majority(const node_snapshot& view, const assignment& row) {
   const auto heard = std::ranges::count_if(row.replicas, [&](node_id each) {
     const auto found = std::ranges::find(view.peers, each, &node_status::node);
     return each == view.node || (found != view.peers.end() && found->state == node_state::alive);
@@ -22,7 +22,7 @@ bool hears_majority(const node_view& view, const assignment& row) {
 
 /// Returns the reason why the node cannot pass requests to the replicas `row` of the group `name`.
 /// `local` is the status of the node's proxy or moving replica, or null.
-std::string forwarding_unready_reason(const node_view& view, const std::string& name,
+std::string forwarding_unready_reason(const node_snapshot& view, const std::string& name,
                                       const assignment& row, const frame* local) {
   if (local != nullptr) {
     opened_frame opened{*local};
@@ -36,7 +36,7 @@ std::string forwarding_unready_reason(const node_view& view, const std::string& 
   return hears_majority(view, row) ? "" : name + ": no majority of the replicas is reachable";
 }
 
-std::string partition_unready_reason(const node_view& view, const reported_service& service,
+std::string partition_unready_reason(const node_snapshot& view, const reported_service& service,
                                      std::uint32_t partition) {
   const auto name = group_name(service.name, {partition, service.partitions});
   const frame* local = nullptr;
@@ -55,7 +55,7 @@ std::string partition_unready_reason(const node_view& view, const reported_servi
 
 }  // namespace
 
-std::string node_unready_reason(const node_view& view,
+std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services) {
   for (const auto& service : services) {
     // Waiting for a quorum of this service would stop the upgrade that adds or removes the service.
@@ -66,7 +66,7 @@ std::string node_unready_reason(const node_view& view,
   return {};
 }
 
-std::string metadata_unready_reason(const node_view& view, const timing& timeouts) {
+std::string metadata_unready_reason(const node_snapshot& view, const timing& timeouts) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
   if (row == nullptr || !is_settled_replica(*row, view.node)) return {};
   // Right after its start, the node has not heard the other replicas yet.
@@ -82,7 +82,7 @@ std::string metadata_unready_reason(const node_view& view, const timing& timeout
   return "the local replica of the metadata group has not caught up yet";
 }
 
-bool lacks_metadata_majority(const node_view& view) {
+bool lacks_metadata_majority(const node_snapshot& view) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
   return row != nullptr && !hears_majority(view, *row);
 }

@@ -21,7 +21,7 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   auto& host = simulation_->node(node_);
   run_simulation([&] { host.start(); });
   host.spawn([](caf::actor_system& system, const node_ptr& context) {
-    return entities::spawn_actor_gateway(system, context, std::make_shared<node_status_table>());
+    return entities::spawn_actor_proxy(system, context, std::make_shared<node_status_table>());
   });
 }
 
@@ -35,7 +35,7 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     });
   });
   run_in_actor([this, type, body, result] {
-    post(simulation_->node(node_).context()->registry->find(actor_gateway_key()),
+    post(simulation_->node(node_).context()->registry->find(actor_proxy_key()),
          call_actor{node_, receiver_.name, type, body,
                     [result](call_outcome ended) { result->complete(std::move(ended)); }});
   });

@@ -49,7 +49,7 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
 
 std::optional<std::string> cluster_invariants::check_convergence(group_state& group,
                                                                  replica_state& previous,
-                                                                 const replica_view& view,
+                                                                 const inspected_replica& view,
                                                                  const inspectable& replica) {
   if (view.role == "merging") return std::nullopt;  // The records are ahead of the entries.
   if (std::exchange(previous.entries, view.entries_digest) == view.entries_digest)
@@ -66,7 +66,7 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
 
 std::optional<std::string> cluster_invariants::check_leader(group_state& group,
                                                             const std::string& node,
-                                                            const replica_view& view) {
+                                                            const inspected_replica& view) {
   const auto known = group.leaders.find(view.epoch);
   if (known == group.leaders.end()) {
     if (view.elected_after_loss) discard_lost_entries(group);
@@ -79,7 +79,7 @@ std::optional<std::string> cluster_invariants::check_leader(group_state& group,
 
 std::optional<std::string> cluster_invariants::check_stale_leader(const group_state& group,
                                                                   replica_state& previous,
-                                                                  const replica_view& view,
+                                                                  const inspected_replica& view,
                                                                   duration time) const {
   const auto elapsed =
       std::min(time - std::exchange(previous.checked_at, time), check_interval_max);

@@ -100,11 +100,11 @@ class cluster_invariants {
   static replica_state& replica_at(group_state& group, const std::string& node);
   static void discard_lost_entries(group_state& group);
   static std::optional<std::string> check_leader(group_state& group, const std::string& node,
-                                                 const replica_view& view);
+                                                 const inspected_replica& view);
   std::optional<std::string> check_stale_leader(const group_state& group, replica_state& previous,
-                                                const replica_view& view, duration time) const;
+                                                const inspected_replica& view, duration time) const;
   static std::optional<std::string> check_convergence(group_state& group, replica_state& previous,
-                                                      const replica_view& view,
+                                                      const inspected_replica& view,
                                                       const inspectable& replica);
   static std::optional<std::string> check_entries(group_state& group, replica_state& previous,
                                                   const inspectable& replica, log_index commit);

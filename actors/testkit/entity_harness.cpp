@@ -1,7 +1,7 @@
 #include "actors/testkit/entity_harness.hpp"
 
 #include "runtime/entity/stored_record.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <algorithm>
 #include <stdexcept>

@@ -579,7 +579,7 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
 bool simulated_cluster::disk_counts_for_quorum(const std::string& name,
                                                const std::string& log) const {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));
-  auto recovery = load_recovery_state(*disk, recovery_state_file(log));
+  auto recovery = raft::load_recovery_state(*disk, raft::recovery_state_file(log));
   auto copied = is_log_copied(*disk, log);  // A restored backup that the node has not opened yet.
   return recovery && recovery->counts_for_quorum() && copied && !*copied;
 }

@@ -7,8 +7,8 @@
 #include <understudy/config.hpp>
 
 #include "actors/active_passive/group.hpp"
-#include "runtime/config/health_check.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/config/health_check.hpp"
 #include "runtime/ports/ip_prefix.hpp"
 
 #include <chrono>

@@ -1,6 +1,6 @@
 #include "actors/http/admin_client.hpp"
-#include "actors/status/cluster_status.hpp"
 #include "actors/replica/reporting.hpp"
+#include "actors/status/cluster_status.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"

@@ -74,6 +74,11 @@ status store_cluster_id(disk& storage, cluster_id id);
 /// Formats `id` for display as 16 hexadecimal digits.
 std::string format_cluster_id(cluster_id id);
 
+/// Notifies the link broker (the actor that owns the TCP connections to other nodes) that this node
+/// has learned its cluster id. The link broker then disconnects the peers whose handshake contained
+/// a different cluster id.
+struct cluster_id_known {};
+
 namespace rules {
 
 /// Returns the id of a cluster that is recovered from the cluster `previous`, which may be the null

@@ -1,5 +1,6 @@
 #include "runtime/cluster/join_token.hpp"
 
+#include "runtime/config/node_validator.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <algorithm>
@@ -43,11 +44,6 @@ result<join_token> find_join_token(const cluster_view& view, std::string_view se
                                              found->replaces +
                                              "; create another token with `nodes token`"};
   return *found;
-}
-
-bool is_valid_node_name(std::string_view name) {
-  return !name.empty() && name.size() <= 63 &&
-         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
 }
 
 }  // namespace understudy

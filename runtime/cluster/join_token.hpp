@@ -29,7 +29,4 @@ result<token_parts> parse_join_token(std::string_view text);
 result<join_token> find_join_token(const cluster_view& view, std::string_view secret,
                                    const std::string& name, std::int64_t time_ms);
 
-/// Returns true if `name` has 1 to 63 characters from a-z, 0-9 and '-'.
-bool is_valid_node_name(std::string_view name);
-
 }  // namespace understudy

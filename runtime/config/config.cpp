@@ -1,7 +1,7 @@
 #include <understudy/config.hpp>
 
-#include "runtime/config/failure_domains.hpp"
 #include "runtime/config/common_tables.hpp"
+#include "runtime/config/failure_domains.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"

@@ -1,6 +1,5 @@
 #include "runtime/config/node_validator.hpp"
 
-#include "runtime/cluster/join_token.hpp"
 #include "runtime/config/node_endpoints.hpp"
 
 #include <algorithm>
@@ -101,6 +100,11 @@ void node_validator::add_data_directory(const toml_reader& from, const node_conf
   if (!added)
     from.fail("data", "\"" + node.data + "\" is node " + it->second +
                           "'s directory; each node needs its own");
+}
+
+bool is_valid_node_name(std::string_view name) {
+  return !name.empty() && name.size() <= 63 &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
 }
 
 }  // namespace understudy

@@ -16,6 +16,9 @@
 
 namespace understudy {
 
+/// Returns true if `name` has 1 to 63 characters from a-z, 0-9 and '-'.
+bool is_valid_node_name(std::string_view name);
+
 /// Checks that a cluster or node name is usable as a DNS label: 1 to 63 characters from a-z, 0-9
 /// and '-'. Reports an error at `place`.
 void check_name(const config_location& place, const std::string& name);

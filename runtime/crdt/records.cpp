@@ -2,8 +2,8 @@
 
 #include "runtime/crdt/varint.hpp"
 #include "runtime/ensure.hpp"
-#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 
 #include <algorithm>
 #include <limits>

@@ -2,7 +2,7 @@
 
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
 

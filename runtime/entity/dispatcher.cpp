@@ -2,7 +2,7 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
 #include <fmt/format.h>

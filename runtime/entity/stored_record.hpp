@@ -18,7 +18,8 @@ template <class T>
 class stored_record {
  public:
   explicit stored_record(record_bytes bytes) : bytes_(std::move(bytes)) {
-    if (bytes_) root_ = reader_.emplace(as_words(*bytes_), record_reader_options()).template getRoot<T>();
+    if (bytes_)
+      root_ = reader_.emplace(as_words(*bytes_), record_reader_options()).template getRoot<T>();
   }
   /// Parses `bytes` without copying. The bytes must be aligned to 8 bytes and outlive this object.
   explicit stored_record(std::string_view bytes) : stored_record(record_bytes{bytes}) {}

@@ -1,6 +1,7 @@
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(NLROUTE REQUIRED IMPORTED_TARGET libnl-route-3.0)
-file(GLOB_RECURSE live_sources CONFIGURE_DEPENDS *.cpp ${PROJECT_SOURCE_DIR}/runtime/net/*.cpp)
+file(GLOB_RECURSE live_sources CONFIGURE_DEPENDS *.cpp ${PROJECT_SOURCE_DIR}/runtime/net/*.cpp
+     ${PROJECT_SOURCE_DIR}/runtime/posix/*.cpp)
 list(FILTER live_sources EXCLUDE REGEX "/runtime/net/client/")
 understudy_library(live SOURCES ${live_sources}
                    LINK understudy::runtime CAF::io

@@ -1,18 +1,18 @@
 #include "runtime/live/live_node.hpp"
 
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/storage/state/keyed_hash.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/live_disk.hpp"
 #include "runtime/live/live_executor.hpp"
-#include "runtime/posix/live_random.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
 #include "runtime/net/tls/certificate_monitor.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/live_disk.hpp"
+#include "runtime/posix/live_random.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/telemetry/telemetry.hpp"
-#include "runtime/cluster/user_directory.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/io/middleman.hpp>

@@ -26,8 +26,8 @@
 /// The functions fail with `newer_format` or a disk error. Bytes that fail their checksum are
 /// counted and skipped.
 
-#include "runtime/ports/disk.hpp"
 #include "runtime/loss_journal/loss.hpp"
+#include "runtime/ports/disk.hpp"
 
 #include <memory>
 #include <span>

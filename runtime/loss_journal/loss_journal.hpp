@@ -20,8 +20,8 @@
 /// files is bounded (see loss_files.hpp). If add() reports a disk error, the losses do not count as
 /// journaled.
 
-#include "runtime/node/context.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>
 

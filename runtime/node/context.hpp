@@ -9,19 +9,13 @@
 #include "runtime/caf/systems.hpp"
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/cluster/cluster_view.hpp"
+#include "runtime/config/timing.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/handler_error_log.hpp"
 #include "runtime/node/inspection.hpp"
-#include "runtime/config/timing.hpp"
 #include "runtime/node/wall_clocks.hpp"
-#include "runtime/ports/busy_heartbeat.hpp"
-#include "runtime/ports/clock.hpp"
-#include "runtime/ports/disk.hpp"
-#include "runtime/ports/executor.hpp"
-#include "runtime/ports/log_sink.hpp"
-#include "runtime/ports/network.hpp"
-#include "runtime/ports/random.hpp"
+#include "runtime/ports/ports.hpp"
 
 #include <memory>
 #include <optional>
@@ -33,34 +27,13 @@ namespace understudy {
 class certificate_store;
 class memory_limit;
 class request_scheduler;
-class sync_journal;
+class redo_log;
 class telemetry;
 class transfer_budget;
 class user_directory;
 namespace entities {
 class entity_host;
 }
-
-/// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
-/// operating system. The simulator substitutes deterministic implementations that inject faults.
-struct ports {
-  /// Provides monotonic time, wall-clock time and timers.
-  std::shared_ptr<understudy::clock> clock;
-  /// Provides random numbers, which are not cryptographically secure.
-  std::shared_ptr<random_source> random;
-  /// Provides the files in the node's data directory. All calls block.
-  std::shared_ptr<understudy::disk> disk;
-  /// Runs blocking jobs, such as disk I/O, outside the actors' thread.
-  std::shared_ptr<understudy::executor> executor;
-  /// Sends frames to other nodes.
-  std::shared_ptr<understudy::network> network;
-  /// Receives the node's log records and events.
-  std::shared_ptr<log_sink> log;
-  /// Keeps other nodes from suspecting this node during a long-running handler. The default
-  /// implementation sends nothing.
-  std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
-      std::make_shared<understudy::busy_heartbeat>();
-};
 
 /// The identity, configuration and shared services of one running node.
 struct node_context {
@@ -110,7 +83,7 @@ struct node_context {
   std::shared_ptr<understudy::telemetry> telemetry;
   /// Makes the appends of all change logs durable with one sync. The program sets this member once,
   /// before any actor starts. May be null.
-  mutable std::shared_ptr<sync_journal> journal;
+  mutable std::shared_ptr<redo_log> redo;
   /// Limits the rate of the data that this node sends for moves. The program sets this member once,
   /// before any actor starts. May be null.
   mutable std::shared_ptr<transfer_budget> move_budget;

@@ -18,7 +18,7 @@
 namespace understudy {
 
 /// A summary of one replica's state for the simulator's invariant checks.
-struct replica_view {
+struct inspected_replica {
   std::string_view service;
   /// The replica's current role, for example "leader" or "follower". The value is "ending" during a
   /// role change.
@@ -49,7 +49,7 @@ struct replica_view {
 class inspectable {
  public:
   virtual ~inspectable() = default;
-  virtual replica_view view() const = 0;
+  virtual inspected_replica view() const = 0;
   /// Throws invariant_violation if the replica's state is inconsistent.
   virtual void check_invariants() const = 0;
   /// Returns a digest of the epoch and payload of the log entry at `index`, or nullopt if the entry

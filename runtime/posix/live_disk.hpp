@@ -8,8 +8,8 @@
 /// in use, and io_failed otherwise. The error text contains the operation, the path and the cause.
 
 #include "runtime/metrics.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/ports/disk.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <mutex>
 #include <set>

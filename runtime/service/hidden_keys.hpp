@@ -1,6 +1,6 @@
 #pragma once
-/// The keys of the hidden records, in which a partition stores its outbox, timers, effects and dead
-/// letters. These keys are part of the on-disk format.
+/// The keys of the hidden records, in which a partition stores its outbox, timers, effects and
+/// dead letters. These keys are part of the on-disk format.
 ///
 /// A hidden key is `PARTITION/SECTION/NAME`, in the key namespace `hidden_kind`. The key contains
 /// the partition's index, because a hidden record belongs to the partition that wrote the record,

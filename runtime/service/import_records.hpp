@@ -12,7 +12,7 @@
 /// Clients therefore never see half of a backup, and no message between entities is delivered
 /// before its sender and its receiver are complete. Every step is safe to repeat.
 
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <optional>
 #include <string_view>

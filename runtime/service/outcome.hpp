@@ -60,8 +60,14 @@ struct call_outcome {
 
   /// Returns a copy of `source`.
   static call_outcome copy_of(const outcome& source) {
-    return {source.kind,  source.reason, source.text, std::string{source.reply},
-            source.index, source.age,    std::string{source.session_token}, source.etag};
+    return {source.kind,
+            source.reason,
+            source.text,
+            std::string{source.reply},
+            source.index,
+            source.age,
+            std::string{source.session_token},
+            source.etag};
   }
 };
 

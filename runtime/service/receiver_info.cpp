@@ -1,8 +1,9 @@
 #include "runtime/service/receiver_info.hpp"
 
+#include <cxxabi.h>
+
 #include <algorithm>
 #include <cstdlib>
-#include <cxxabi.h>
 #include <memory>
 
 namespace understudy::detail {
@@ -10,8 +11,8 @@ namespace understudy::detail {
 namespace {
 
 bool is_valid_receiver_name(std::string_view name) {
-  return !name.empty() && name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") ==
-                              std::string_view::npos;
+  return !name.empty() &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
 }
 
 }  // namespace

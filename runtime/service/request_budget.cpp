@@ -1,6 +1,6 @@
 #include "runtime/service/request_budget.hpp"
 
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
 

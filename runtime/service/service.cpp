@@ -1,7 +1,7 @@
 #include <understudy/service.hpp>
 
-#include "runtime/service/hidden_keys.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <mutex>

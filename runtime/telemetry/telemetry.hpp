@@ -9,10 +9,10 @@
 /// Each call of record() takes a lock, so frontends record a batch at a time through
 /// `request_meter`. A reader holds the lock only while copying pointers and the current second.
 
+#include "runtime/latency_histogram.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/log_sink.hpp"
-#include "runtime/latency_histogram.hpp"
 #include "runtime/telemetry/request_result.hpp"
 
 #include <compare>

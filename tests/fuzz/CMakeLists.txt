@@ -57,7 +57,7 @@ function(fuzz_target name)
   set(work ${CMAKE_CURRENT_BINARY_DIR}/${name})
   list(TRANSFORM arg_SOURCES PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE sources)
 
-  understudy_executable(${name}_seeds SOURCES ${name}_seeds.cpp ${sources} LINK ${arg_LINK})
+  understudy_test_program(${name}_seeds SOURCES ${name}_seeds.cpp ${sources} LINK ${arg_LINK})
   add_test(NAME ${name}_seeds COMMAND ${name}_seeds ${work}-seeds)
   set_tests_properties(${name}_seeds PROPERTIES LABELS unit FIXTURES_SETUP ${name}_seeds)
 
@@ -104,9 +104,9 @@ fuzz_target(tls
                     runtime/ports/ip_prefix.cpp runtime/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
-            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_json app_test_schemas
+            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_json json_test_schemas
             PRODUCT runtime/json/json_decoder.cpp runtime/json/json_document.cpp runtime/json/json_encoder.cpp
-            SCHEMAS tests/app/json_test
+            SCHEMAS tests/runtime/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live

@@ -26,7 +26,7 @@ is_detected() {
   sed -n '/^  \/\/ Leaderless/,$p' "$mutants" | grep -q "^  $1," && tests="$multi_writer_tests $leader_follower_tests"
   sed -n '/^  \/\/ Durable actors/,$p' "$mutants" | grep -q "^  $1," && tests=entity_test
   case $1 in unknown_field_executed | ready_while_behind | former_member_accepted) tests=upgrade_test ;; esac
-  sed -n '/^  \/\/ Shared journal/,$p' "$mutants" | grep -q "^  $1," && tests="elastic_test log_test"
+  sed -n '/^  \/\/ Redo log/,$p' "$mutants" | grep -q "^  $1," && tests="elastic_test log_test"
   named_test=$(sed -n "s/^| \`$1\` | \`\([^\`]*\)\` |.*/\1/p" "$table")
   named_sweep=$(sed -n "s/^| \`$1\` | *| \([A-Za-z]*\),.*/\1/p" "$table")
   [ -z "$named_test" ] || fails_a_test "$1" "$named_test" || named_test=

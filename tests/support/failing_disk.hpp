@@ -17,7 +17,7 @@ class failing_disk {
  public:
   failing_disk(process_cluster& cluster, const std::string& node)
       : control_(cluster.directory() + "/" + node + ".faults") {
-    cluster.set_environment(node, {{"LD_PRELOAD", FAILING_FILES},
+    cluster.set_environment(node, {{"LD_PRELOAD", FAILING_FILES_PROGRAM},
                                    {"ASAN_OPTIONS", sanitizer_options()},
                                    {"UNDERSTUDY_FAILING_FILES", control_},
                                    {"UNDERSTUDY_FAILING_BELOW", cluster.directory() + "/" + node}});

@@ -1,10 +1,10 @@
 #pragma once
 /// A kv cluster of real processes with TLS and users, and a blocking TLS client for its ports.
 
-#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
-#include "tests/support/process_cluster.hpp"
+#include "runtime/posix/socket.hpp"
 #include "tests/support/client_socket.hpp"
+#include "tests/support/process_cluster.hpp"
 #include "tests/support/test_authority.hpp"
 
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 #pragma once
 /// Lets a test offset the wall clock of a running child process, using the library built from
-/// preloaded_clock.cpp. The macro WRONG_CLOCK is the path of that library.
+/// preloaded_clock.cpp. The macro WRONG_CLOCK_PROGRAM is the path of that library.
 
 #include <chrono>
 #include <cstdint>
@@ -33,7 +33,7 @@ class skewed_clock {
     // Without this option, AddressSanitizer requires its runtime to be the first loaded library.
     const auto sanitizer = (existing == nullptr ? std::string{} : existing + std::string{":"}) +
                            "verify_asan_link_order=0";
-    return {{"LD_PRELOAD", WRONG_CLOCK},
+    return {{"LD_PRELOAD", WRONG_CLOCK_PROGRAM},
             {"UNDERSTUDY_WRONG_CLOCK", file_},
             {"ASAN_OPTIONS", sanitizer}};
   }

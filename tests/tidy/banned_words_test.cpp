@@ -20,9 +20,10 @@ const std::vector<banned>& banned_words() {
   static const std::vector<std::string_view> product{"messages/", "runtime/", "actors/"};
   static const std::vector<std::string_view> everything{"messages/", "runtime/", "actors/", "apps/",
                                                         "tests/"};
-  static const std::vector<std::string_view> live{"runtime/live/", "runtime/net/"};
-  static const std::vector<std::string_view> real_time{"runtime/live/", "runtime/net/", "apps/",
-                                                       "tests/bench/"};
+  static const std::vector<std::string_view> live{"runtime/live/", "runtime/net/",
+                                                  "runtime/posix/"};
+  static const std::vector<std::string_view> real_time{"runtime/live/", "runtime/net/",
+                                                       "runtime/posix/", "apps/", "tests/bench/"};
   static const std::vector<banned> words{
       {"steady_clock::now", product, live, "use the clock port"},
       {"system_clock::now", product, live, "use the clock port"},

@@ -1,7 +1,8 @@
 #pragma once
 /// Finds source lines that would make two simulation runs with the same seed differ: real time,
 /// real randomness, process and thread ids, and memory addresses. The rules are heuristic patterns
-/// that assume clang-format's layout. tests/system/determinism checks the same property at run time.
+/// that assume clang-format's layout. tests/system/determinism checks the same property at run
+/// time.
 
 #include "tests/tidy/source_tree.hpp"
 

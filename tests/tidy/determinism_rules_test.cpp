@@ -12,7 +12,7 @@ namespace understudy::tidy {
 namespace {
 
 /// Folders whose code runs only on real machines: live ports, sockets and HTTP.
-constexpr std::array<std::string_view, 4> outside{"runtime/live/", "runtime/net/",
+constexpr std::array<std::string_view, 5> outside{"runtime/live/", "runtime/posix/", "runtime/net/",
                                                   "actors/http/", "actors/status/"};
 
 bool simulated(const source_file& file) {

@@ -6,15 +6,51 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
+#include <set>
 
 namespace understudy::tidy {
 namespace {
 
 constexpr std::array<std::string_view, 5> layers{"messages", "runtime", "actors", "apps", "tests"};
-/// Folders of actors/ that all patterns share. Every other folder of actors/ holds one pattern.
-constexpr std::array<std::string_view, 6> shared_actors{"actors/client",       "actors/include",
-                                                        "actors/multi_writer", "actors/node",
-                                                        "actors/replica",      "actors/testkit"};
+/// Folders of actors/ that all patterns share.
+constexpr std::array<std::string_view, 4> shared_actors{"actors/client", "actors/health",
+                                                        "actors/multi_writer", "actors/replica"};
+/// Folders of actors/ that assemble a node, or that run beside its services. They may choose the
+/// port implementations. Every folder that is in neither list holds one pattern.
+constexpr std::array<std::string_view, 8> node_folders{
+    "actors/backup", "actors/cluster",    "actors/http",   "actors/include",
+    "actors/node",   "actors/partitions", "actors/status", "actors/testkit"};
+
+/// The folders of runtime/ in order. A file includes only its own folder and those before it. ""
+/// stands for the files directly in runtime/.
+constexpr std::array<std::string_view, 21> runtime_order{
+    "",       "caf",    "ports", "storage", "service",   "crdt",      "json",        "checkers",
+    "dns",    "config", "users", "cluster", "node",      "telemetry", "supervision", "loss_journal",
+    "entity", "posix",  "net",   "live",    "simulation"};
+
+/// The folder of runtime/ to which each public header belongs.
+const std::map<std::string_view, std::string_view> folders_of_public_headers{
+    {"actor.hpp", "node"},           {"caller.hpp", "entity"},       {"checkers.hpp", "checkers"},
+    {"client.hpp", "net"},           {"commit_hook.hpp", "service"}, {"config.hpp", "config"},
+    {"config_reader.hpp", "config"}, {"entity.hpp", "entity"},       {"error.hpp", ""},
+    {"lists.hpp", "entity"},         {"options.hpp", "service"},     {"record.hpp", "service"},
+    {"ref.hpp", "entity"},           {"service.hpp", "service"},     {"version.hpp", ""}};
+
+/// Includes against the order that would cost more to remove than they hurt.
+const std::set<std::pair<std::string_view, std::string_view>> order_exceptions{
+    {"runtime/ports/prober.hpp", "runtime/include/understudy/config.hpp"},  // For `endpoint`.
+    {"runtime/service/execute.cpp", "runtime/node/context.hpp"},  // Logs the bugs of handlers.
+};
+
+std::ptrdiff_t runtime_rank_of(std::string_view path) {
+  auto folder = folder_of(path, 2).substr(std::string_view{"runtime"}.size());
+  if (!folder.empty()) folder.remove_prefix(1);
+  if (folder == "include") folder = folders_of_public_headers.at(path.substr(path.rfind('/') + 1));
+  const auto found = std::ranges::find(runtime_order, folder);
+  EXPECT_NE(found, runtime_order.end()) << path << ": add its folder to runtime_order";
+  return found - runtime_order.begin();
+}
 
 std::ptrdiff_t layer_of(std::string_view path) {
   return std::ranges::find(layers, folder_of(path, 1)) - layers.begin();
@@ -31,20 +67,20 @@ void expect_includes(std::string_view folder, Allowed allowed, const std::string
 
 /// Returns the name of the port implementation that `path` belongs to, or "" for portable code.
 std::string_view implementation_of(std::string_view path) {
-  if (path.starts_with("runtime/live/") || path.starts_with("runtime/net/")) return "live";
+  if (path.starts_with("runtime/live/") || path.starts_with("runtime/net/") ||
+      path.starts_with("runtime/posix/"))
+    return "live";
   if (path.starts_with("runtime/simulation/")) return "simulation";
   if (path.starts_with("runtime/storage/rocks/")) return "rocks";
   return "";
 }
 
-/// Returns true for code that assembles a node, and therefore chooses the port implementations.
 bool assembles_nodes(std::string_view path) {
-  return (path.starts_with("actors/node/") && !path.starts_with("actors/health/")) ||
-         path.starts_with("actors/testkit/") || path.starts_with("actors/include/");
+  return std::ranges::find(node_folders, folder_of(path, 2)) != node_folders.end();
 }
 
 bool is_pattern(std::string_view path) {
-  return path.starts_with("actors/") && folder_of(path, 2) != "actors" &&
+  return path.starts_with("actors/") && folder_of(path, 2) != "actors" && !assembles_nodes(path) &&
          std::ranges::find(shared_actors, folder_of(path, 2)) == shared_actors.end();
 }
 
@@ -75,6 +111,17 @@ TEST(Includes, GoOneWayThroughTheLayers) {
       "",
       [](auto& file, std::string_view include) { return layer_of(include) <= layer_of(file.path); },
       "messages <- runtime <- actors <- apps");
+}
+
+TEST(Includes, FollowTheOrderOfTheRuntimeFolders) {
+  expect_includes(
+      "runtime/",
+      [](auto& file, std::string_view include) {
+        return !include.starts_with("runtime/") ||
+               runtime_rank_of(include) <= runtime_rank_of(file.path) ||
+               order_exceptions.contains({file.path, include});
+      },
+      "a folder of runtime/ includes only the folders before it in runtime_order");
 }
 
 TEST(Includes, KeepActorsIndependentOfPortImplementations) {

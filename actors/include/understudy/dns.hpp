@@ -13,8 +13,8 @@
 #include <understudy/error.hpp>
 
 #include "runtime/config/health_check.hpp"  // IWYU pragma: export
-#include "runtime/dns/zone.hpp"              // IWYU pragma: export
-#include "runtime/ports/prober.hpp"          // IWYU pragma: export
+#include "runtime/dns/zone.hpp"             // IWYU pragma: export
+#include "runtime/ports/prober.hpp"         // IWYU pragma: export
 
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>

@@ -27,14 +27,14 @@
 #include "messages/memory.hpp"                   // IWYU pragma: export
 #include "runtime/caf/counted_broker.hpp"        // IWYU pragma: export
 #include "runtime/cluster/node_status.hpp"       // IWYU pragma: export
+#include "runtime/cluster/user_directory.hpp"    // IWYU pragma: export
 #include "runtime/net/connection_limits.hpp"     // IWYU pragma: export
 #include "runtime/net/descriptor_budget.hpp"     // IWYU pragma: export
 #include "runtime/net/log_limiter.hpp"           // IWYU pragma: export
-#include "runtime/posix/socket.hpp"                // IWYU pragma: export
 #include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
 #include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
 #include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
 #include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
+#include "runtime/posix/socket.hpp"              // IWYU pragma: export
 #include "runtime/telemetry/telemetry.hpp"       // IWYU pragma: export
-#include "runtime/cluster/user_directory.hpp"      // IWYU pragma: export
 #include "runtime/users/user_table.hpp"          // IWYU pragma: export

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <string>
 
-namespace understudy::election_timer {
+namespace understudy::raft::election_timer {
 
 namespace {
 
@@ -154,4 +154,4 @@ void unquiesce(follower_actor* self) {
   if (!s.timer_armed) arm_timer(self);
 }
 
-}  // namespace understudy::election_timer
+}  // namespace understudy::raft::election_timer

@@ -12,7 +12,7 @@
 
 #include "actors/leader_follower/follower.hpp"
 
-namespace understudy::election_timer {
+namespace understudy::raft::election_timer {
 
 /// Starts the election timer and subscribes to the heartbeat monitor. Call when the follower role
 /// starts.
@@ -43,4 +43,4 @@ bool can_quiesce(follower_actor* self);
 /// timer. Does nothing if the follower already expects heartbeats.
 void unquiesce(follower_actor* self);
 
-}  // namespace understudy::election_timer
+}  // namespace understudy::raft::election_timer

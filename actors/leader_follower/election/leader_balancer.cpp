@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 namespace {
 
@@ -69,9 +69,9 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
   });
 }
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -205,4 +205,4 @@ duration leader_balancer::priority_campaign_delay(const role_base& self,
   return outranked ? election_timeout_min(self) : duration{0};
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -33,7 +33,7 @@
 #include <map>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace rules {
 
@@ -113,4 +113,4 @@ class leader_balancer {
   bool is_departing_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

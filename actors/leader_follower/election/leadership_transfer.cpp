@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -180,4 +180,4 @@ typed_handler transfer_rejection_handler(role_base* self) {
   });
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,7 +20,7 @@
 #include <optional>
 #include <string>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
 /// and is empty if the leadership transfer has started.
@@ -80,4 +80,4 @@ class leadership_transfer {
   time_point disk_advanced_at_;  ///< When the disk last made progress or had no pending writes.
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,7 +20,7 @@
 #include <deque>
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Returns how long a lease grant is guaranteed to last on the local clock, if the grant lasts
 /// `grant` on the grantor's clock and neither clock drifts from real time by more than `drift_ppm`.
@@ -98,4 +98,4 @@ class heartbeat_rounds {
   round_send_times send_times_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -2,7 +2,7 @@
 
 #include "messages/snapshot.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 rules::ballot read_ballot(message::VoteRequest::Reader request, const sender& from) {
   return {request.getPreVote() ? from.epoch.next() : from.epoch,
@@ -67,4 +67,4 @@ std::vector<typed_handler> rival_handlers(role_base* self) {
           on_frame<message::SnapshotChunk>(on_rival_leader)};
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

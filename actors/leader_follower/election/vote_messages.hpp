@@ -7,7 +7,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Decodes a vote or pre-vote request. A pre-vote request carries the candidate's current epoch
 /// (Raft term), so for a pre-vote the result names the following epoch.
@@ -20,4 +20,4 @@ void send_vote_reply(role_base* self, const rules::ballot& ballot, bool pre_vote
 /// from an older epoch is rejected with the current epoch.
 std::vector<typed_handler> rival_handlers(role_base* self);
 
-}  // namespace understudy
+}  // namespace understudy::raft

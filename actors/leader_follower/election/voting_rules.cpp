@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 bool should_grant_vote(const vote& current_vote, const log_position& last_log,
                        const ballot& request) {
@@ -34,4 +34,4 @@ unsigned election_backoff(understudy::epoch current_epoch, understudy::epoch las
   return 1u << (std::clamp<std::uint64_t>(failed_elections, 1, 4) - 1);
 }
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

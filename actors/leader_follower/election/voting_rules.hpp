@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 /// The epoch and index of a log entry. Comparing the positions of two last entries shows which log
 /// is more up to date (election restriction, Raft thesis, 3.6.1).
@@ -82,4 +82,4 @@ class vote_tally {
   std::set<node_id> uncertain_;
 };
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

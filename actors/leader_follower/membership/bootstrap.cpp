@@ -10,7 +10,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -176,4 +176,4 @@ caf::behavior bootstrap(bootstrap_actor* self) {
   return behavior;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -19,7 +19,7 @@
 
 #include "actors/leader_follower/role_actor.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 struct bootstrap_state {
   static constexpr role role_kind = role::bootstrap;
@@ -34,4 +34,4 @@ struct bootstrap_state {
 using bootstrap_actor = role_actor<bootstrap_state>;
 caf::behavior bootstrap(bootstrap_actor* self);
 
-}  // namespace understudy
+}  // namespace understudy::raft

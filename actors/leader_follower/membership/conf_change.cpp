@@ -12,7 +12,7 @@
 
 #include "messages/members.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -268,4 +268,4 @@ void conf_changer::erase_removed_followers(duration timeout) {
   });
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -16,7 +16,7 @@
 
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// A decoded request for a membership change.
 struct conf_change_request {
@@ -76,4 +76,4 @@ class conf_changer {
   bool self_removed_ = false;  ///< True once the leader's own removal is committed.
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

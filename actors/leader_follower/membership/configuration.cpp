@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -378,4 +378,4 @@ conf_change_decision check_conf_change(const group_configuration& current,
 }
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft

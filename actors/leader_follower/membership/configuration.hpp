@@ -29,7 +29,7 @@
 #include <string_view>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The kind of a group member. A witness_learner is a learner that becomes a witness when promoted.
 enum class member_kind : std::uint8_t { voter = 1, learner = 2, witness = 3, witness_learner = 4 };
@@ -183,4 +183,4 @@ conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_context& context);
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <optional>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 namespace {
 
@@ -79,4 +79,4 @@ bool is_removed_by_operator(const assignment& target, const group_configuration&
          !is_joining(target, node);
 }
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

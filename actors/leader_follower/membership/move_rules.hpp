@@ -20,7 +20,7 @@
 
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// What a leader has to do next for a move.
 struct raft_move_step {
@@ -71,4 +71,4 @@ bool is_removed_by_operator(const assignment& target, const group_configuration&
                             node_id node);
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft

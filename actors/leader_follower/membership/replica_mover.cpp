@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace understudy::replica_mover {
+namespace understudy::raft::replica_mover {
 
 namespace {
 
@@ -114,4 +114,4 @@ bool is_moving(const role_base& self) {
   return target && target->is_moving();
 }
 
-}  // namespace understudy::replica_mover
+}  // namespace understudy::raft::replica_mover

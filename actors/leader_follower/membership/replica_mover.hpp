@@ -10,7 +10,7 @@
 
 #include "actors/leader_follower/roles.hpp"
 
-namespace understudy::replica_mover {
+namespace understudy::raft::replica_mover {
 
 /// Takes the next step of the move in progress, if any, and reports to the controller. Call on
 /// every heartbeat, and after a configuration has been committed.
@@ -19,4 +19,4 @@ void advance(leader_actor* self);
 /// Returns true if the leader's view has a move for the group.
 bool is_moving(const role_base& self);
 
-}  // namespace understudy::replica_mover
+}  // namespace understudy::raft::replica_mover

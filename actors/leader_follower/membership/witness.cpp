@@ -6,7 +6,7 @@
 
 #include <utility>
 
-namespace understudy::witness {
+namespace understudy::raft::witness {
 
 namespace {
 
@@ -51,4 +51,4 @@ bool check_directory_kind(follower_actor* self, bool for_witness) {
   return false;
 }
 
-}  // namespace understudy::witness
+}  // namespace understudy::raft::witness

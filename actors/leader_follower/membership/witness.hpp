@@ -8,7 +8,7 @@
 
 #include "actors/leader_follower/follower.hpp"
 
-namespace understudy::witness {
+namespace understudy::raft::witness {
 
 /// Checks that the leader and the local data directory agree on whether this replica is a witness
 /// (a voter that stores no records). `for_witness` is the leader's view. Returns false on a
@@ -19,4 +19,4 @@ namespace understudy::witness {
 /// full replica. That case is logged for the operator.
 bool check_directory_kind(follower_actor* self, bool for_witness);
 
-}  // namespace understudy::witness
+}  // namespace understudy::raft::witness

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -112,7 +112,7 @@ bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   const auto as_of = store.staleness.as_of();
   const bool consistent =
       applied >= store.consistent_index && (store.recovery.counts_for_quorum() || as_of);
-  return consistent && understudy::can_serve_read(read.policy, read.arrived_at, applied, as_of);
+  return consistent && raft::can_serve_read(read.policy, read.arrived_at, applied, as_of);
 }
 
 void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
@@ -297,4 +297,4 @@ std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncom
 }
 
 }  // namespace follower_reads
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -21,7 +21,7 @@
 #include "messages/leader_follower.capnp.h"
 #include "messages/request.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Replies to every request in a SubmitBatch with the outcome `redirected`, which guarantees that
 /// this replica did not execute the request. If `msg` is not a SubmitBatch, drops `msg`, and the
@@ -88,4 +88,4 @@ std::vector<frame> execute_reads(role_base* self, const uncommitted_state& uncom
                                  request_slice& slice, log_index index);
 
 }  // namespace follower_reads
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 void staleness_bound::add(const read_index_sample& sample, log_index applied) {
   const auto latest = latest_sample_time();
@@ -42,4 +42,4 @@ bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index 
   return as_of && *as_of >= *required;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -15,7 +15,7 @@
 #include <deque>
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The result of one ReadIndex request: every write committed before the local time `as_of` has a
 /// log index of at most `index`. `time_ms` is the time of the group's replicated clock in the
@@ -62,4 +62,4 @@ std::optional<time_point> required_as_of(const read_policy& policy, time_point a
 bool can_serve_read(const read_policy& policy, time_point arrived_at, log_index applied,
                     std::optional<time_point> as_of);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -49,4 +49,4 @@ bool epoch_history::load(std::string_view from) {
   return true;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -17,7 +17,7 @@
 #include <string>
 #include <string_view>
 
-namespace understudy {
+namespace understudy::raft {
 
 class epoch_history {
  public:
@@ -44,4 +44,4 @@ class epoch_history {
   log_index last_index_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -84,4 +84,4 @@ std::string quorum_loss_detector::reason(const role_base& self) const {
          std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

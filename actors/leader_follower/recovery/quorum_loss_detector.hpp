@@ -15,7 +15,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 class quorum_loss_detector {
  public:
@@ -44,4 +44,4 @@ class quorum_loss_detector {
   std::string reason_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

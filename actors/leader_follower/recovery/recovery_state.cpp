@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -132,4 +132,4 @@ bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_st
 }
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft

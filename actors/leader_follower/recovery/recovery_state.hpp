@@ -41,7 +41,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 enum class recovery_kind : std::uint8_t { fresh = 1, recovering = 2, member = 3 };
 
@@ -142,4 +142,4 @@ constexpr std::size_t admission_quorum(std::size_t voters) {
 }
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft

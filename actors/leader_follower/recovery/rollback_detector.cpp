@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 void durable_marks::update(const durable_mark& mark) {
   const auto it = std::ranges::find(marks_, mark.node, &durable_mark::node);
@@ -43,9 +43,9 @@ std::optional<durable_mark> new_mark(const durable_mark* previous, node_id node,
 }
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft
 
-namespace understudy::rollback_detector {
+namespace understudy::raft::rollback_detector {
 
 namespace {
 
@@ -141,4 +141,4 @@ bool check_local_disk(follower_actor* self,
   return false;
 }
 
-}  // namespace understudy::rollback_detector
+}  // namespace understudy::raft::rollback_detector

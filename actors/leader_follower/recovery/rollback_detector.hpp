@@ -27,7 +27,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// A statement in the log that the disk of `node` has durably stored a given entry.
 struct durable_mark {
@@ -101,4 +101,4 @@ bool check_local_disk(follower_actor* self,
                       capnp::List<message::DurablePosition>::Reader positions);
 
 }  // namespace rollback_detector
-}  // namespace understudy
+}  // namespace understudy::raft

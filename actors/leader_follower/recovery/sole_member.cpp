@@ -4,7 +4,7 @@
 
 #include <deque>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -118,4 +118,4 @@ status make_sole_member(const stopped_replica& replica, const std::string& node,
                                .initial_members = {}});
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

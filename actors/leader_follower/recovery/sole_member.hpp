@@ -6,8 +6,8 @@
 /// any uncommitted configuration. At its next start, the replica elects itself and commits the log.
 ///
 /// This breaks Raft's guarantees: entries that only the other members have are lost. The caller
-/// must keep the former members away (actors/cluster/forced_recovery.hpp). Both functions block, and
-/// need no actor system.
+/// must keep the former members away (actors/cluster/forced_recovery.hpp). Both functions block,
+/// and need no actor system.
 ///
 /// Source: etcd's --force-new-cluster, and RecoverCluster() of hashicorp/raft.
 
@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// A replica on a node that is not running.
 struct stopped_replica {
@@ -54,4 +54,4 @@ result<replica_inventory> take_inventory(const stopped_replica& replica);
 status make_sole_member(const stopped_replica& replica, const std::string& node,
                         const std::string& address);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -4,8 +4,8 @@
 #include "actors/leader_follower/replication/entry.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
-#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 #include <stdexcept>
 #include <unordered_map>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -97,9 +97,9 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
 }
 
 }  // namespace rules
-}  // namespace understudy
+}  // namespace understudy::raft
 
-namespace understudy::truncation_journal {
+namespace understudy::raft::truncation_journal {
 
 namespace {
 
@@ -177,7 +177,7 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
       node.metrics
           ->make_counter("understudy_lost_writes_journaled_total",
                          "Lost writes recorded in the loss journal",
-                         group.labels({{"kind", to_string(kind)}}))
+                         group.labels({{"kind", understudy::to_string(kind)}}))
           .add(static_cast<double>(count));
   if (acknowledged > 0)
     node.ports.log->write(severity::event,
@@ -279,4 +279,4 @@ void handle_divergence(follower_actor* self, log_index first) {
   journal_from(self, from, "committed here; " + leader + " does not have it");
 }
 
-}  // namespace understudy::truncation_journal
+}  // namespace understudy::raft::truncation_journal

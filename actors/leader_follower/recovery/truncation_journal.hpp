@@ -15,16 +15,16 @@
 #include "actors/leader_follower/recovery/epoch_history.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
 #include "actors/leader_follower/roles.hpp"
+#include "runtime/loss_journal/loss.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/storage/log/change_log.hpp"
-#include "runtime/loss_journal/loss.hpp"
 
 #include <functional>
 #include <string>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Returns the loss journal records for truncating `entry`. The result is empty if no client
 /// request in the entry changed a record.
@@ -62,4 +62,4 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
 void handle_divergence(follower_actor* self, log_index first);
 
 }  // namespace truncation_journal
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -215,4 +215,4 @@ bool commit_pipeline::is_idle() const {
          (replies_.empty() || mutant(bug::quiesces_with_uncommitted));
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

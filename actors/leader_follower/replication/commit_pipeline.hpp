@@ -19,7 +19,7 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 class commit_pipeline {
  public:
@@ -99,4 +99,4 @@ class commit_pipeline {
   bool heartbeat_requested_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,7 +20,7 @@
 #include <optional>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 namespace rules {
 
 /// Returns the highest index that is durable on a majority, given the match index of every voter.
@@ -112,4 +112,4 @@ class reply_queue {
   std::array<std::deque<pending_reply>, 4> queues_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cstring>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -319,4 +319,4 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
   return entry;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

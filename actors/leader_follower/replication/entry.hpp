@@ -21,7 +21,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The reply to an executed request, stored in the log to deduplicate retries.
 struct request_outcome {
@@ -149,4 +149,4 @@ constexpr std::size_t zero_copy_bytes_min = 1u << 20;
 /// are not an entry.
 std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& from);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace understudy::in_sync {
+namespace understudy::raft::in_sync {
 
 namespace {
 
@@ -83,4 +83,4 @@ log_index min_match(leader_actor* self) {
   return lowest;
 }
 
-}  // namespace understudy::in_sync
+}  // namespace understudy::raft::in_sync

@@ -19,7 +19,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 enum class sync_change : unsigned char { none, left, rejoined };
 
@@ -95,4 +95,4 @@ bool update_set(leader_actor* self);
 log_index min_match(leader_actor* self);
 
 }  // namespace in_sync
-}  // namespace understudy
+}  // namespace understudy::raft

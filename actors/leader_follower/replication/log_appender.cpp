@@ -7,7 +7,7 @@
 
 #include <algorithm>
 
-namespace understudy::log_appender {
+namespace understudy::raft::log_appender {
 
 namespace {
 
@@ -140,4 +140,4 @@ void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint6
   });
 }
 
-}  // namespace understudy::log_appender
+}  // namespace understudy::raft::log_appender

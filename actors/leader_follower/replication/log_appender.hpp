@@ -13,7 +13,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy::log_appender {
+namespace understudy::raft::log_appender {
 
 /// A decoded AppendRequest.
 struct append_request {
@@ -45,4 +45,4 @@ void send_ack(follower_actor* self, node_id to, log_index match, std::uint64_t r
 void send_rejection(follower_actor* self, node_id to, log_index hint, std::uint64_t round,
                     bool disk_full);
 
-}  // namespace understudy::log_appender
+}  // namespace understudy::raft::log_appender

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <functional>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 append_verdict match_previous(const change_log& log, log_index previous,
                               understudy::epoch previous_epoch, log_index commit) {
@@ -45,4 +45,4 @@ std::size_t count_already_present(const change_log& log, const std::vector<log_e
   return count;
 }
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

@@ -8,7 +8,7 @@
 #include <cstddef>
 #include <vector>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 /// The result of the consistency check for one append request.
 struct append_verdict {
@@ -30,4 +30,4 @@ append_verdict match_previous(const change_log& log, log_index previous,
 /// requests harmless.
 std::size_t count_already_present(const change_log& log, const std::vector<log_entry>& entries);
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

@@ -23,7 +23,7 @@
 #include <cstddef>
 #include <deque>
 
-namespace understudy {
+namespace understudy::raft {
 
 enum class progress_state : unsigned char {
   /// The leader searches for the index at which the logs match, and may send one append request.
@@ -130,4 +130,4 @@ class follower_progress {
   bool paused_for_space_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -10,7 +10,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -104,4 +104,4 @@ dispatch_table quiescence::unquiescing_handlers(std::vector<typed_handler> handl
   return dispatch_table{std::move(handlers)};
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -27,7 +27,7 @@
 
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 class quiescence {
  public:
@@ -75,4 +75,4 @@ class quiescence {
   std::uint64_t request_round_ = 0;  ///< The first heartbeat round with the `quiesce` flag.
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

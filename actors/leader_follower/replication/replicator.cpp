@@ -14,7 +14,7 @@
 #include <array>
 #include <stdexcept>
 
-namespace understudy::replicator {
+namespace understudy::raft::replicator {
 
 using namespace std::chrono_literals;
 
@@ -428,4 +428,4 @@ void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
   }
 }
 
-}  // namespace understudy::replicator
+}  // namespace understudy::raft::replicator

@@ -11,7 +11,7 @@
 
 #include "messages/leader_follower.capnp.h"
 
-namespace understudy::replicator {
+namespace understudy::raft::replicator {
 
 /// Sends each follower the log entries that the follower lacks, up to the limit on unacknowledged
 /// bytes. Skips entries that are held back for batching (commit_pipeline.hpp). Starts a snapshot
@@ -52,4 +52,4 @@ duration time_since_contact(leader_actor* self, const tracked_follower& follower
 /// Adds the replication progress of each follower to `status`.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);
 
-}  // namespace understudy::replicator
+}  // namespace understudy::raft::replicator

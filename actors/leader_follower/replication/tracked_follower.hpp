@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Tracks the replies of one follower, which prove that the follower is alive and accepts the
 /// leader. All times are on the leader's clock.
@@ -155,4 +155,4 @@ struct tracked_follower {
   bool counts_for_quorum() const { return is_voter() && !disk.is_recovering(); }
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

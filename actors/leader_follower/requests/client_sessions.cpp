@@ -5,7 +5,7 @@
 
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 std::string idempotent_outcome::encode() const {
   std::string bytes;
@@ -112,4 +112,4 @@ bool client_sessions::load(std::string_view from) {
   return true;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

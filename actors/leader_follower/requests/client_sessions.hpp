@@ -20,7 +20,7 @@
 #include <string>
 #include <string_view>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Returns the id of the artificial client session that stores the reply for an idempotency key.
 /// `key` is a nonzero scoped_idempotency_key().
@@ -80,4 +80,4 @@ class client_sessions {
   idempotency_cache<std::string> idempotency_keys_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -73,4 +73,4 @@ std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& pe
   return ms_;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

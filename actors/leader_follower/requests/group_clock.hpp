@@ -23,7 +23,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 class group_clock {
  public:
@@ -63,4 +63,4 @@ class group_clock {
   bool is_leader_ = false;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -20,7 +20,7 @@
 #include <unordered_map>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 class record_revisions {
  public:
@@ -68,4 +68,4 @@ class record_revisions {
   revision_map older_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -8,14 +8,14 @@
 /// restart. The table holds the newest `capacity` rejections.
 
 #include "messages/ids.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <cstddef>
 #include <deque>
 #include <map>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 class rejected_requests {
  public:
@@ -42,4 +42,4 @@ class rejected_requests {
   std::deque<id> order_;  ///< Oldest first.
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -12,7 +12,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -300,4 +300,4 @@ const entry_content& request_batch::seal() {
   return uncommitted_.seal_entry(now_ms(), node_.id);
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

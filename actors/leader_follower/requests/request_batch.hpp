@@ -11,7 +11,7 @@
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <functional>
 #include <optional>
@@ -21,7 +21,7 @@
 
 #include "messages/request.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 /// The resource limits and conditions under which the leader executes a batch.
 struct batch_limits {
@@ -51,8 +51,7 @@ struct batch_limits {
 
 class request_batch {
  public:
-  request_batch(const node_context& node, const understudy::group& group,
-                uncommitted_state& uncommitted)
+  request_batch(const node_context& node, const raft::group& group, uncommitted_state& uncommitted)
       : node_(node), group_(group), uncommitted_(uncommitted) {}
 
   /// Executes a slice of a client's batch and returns the reply. The caller must set the reply's
@@ -103,7 +102,7 @@ class request_batch {
   std::int64_t now_ms() { return uncommitted_.clock().now_ms(*node_.ports.clock, *node_.clocks); }
 
   const node_context& node_;
-  const understudy::group& group_;
+  const raft::group& group_;
   uncommitted_state& uncommitted_;
   std::size_t bytes_ = 0;  ///< Approximate size of the log entry being built.
   /// Total number of request replies stored in log entries by this object.
@@ -111,4 +110,4 @@ class request_batch {
   std::uint64_t sessions_opened_ = 0;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

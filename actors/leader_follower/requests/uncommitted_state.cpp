@@ -7,7 +7,7 @@
 #include <unordered_set>
 #include <utility>
 
-namespace understudy {
+namespace understudy::raft {
 
 uncommitted_state::uncommitted_state(replica_store& store)
     : store_(store), revisions_(store.epoch()) {
@@ -258,4 +258,4 @@ std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,
   return next;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -24,7 +24,7 @@
 #include <unordered_map>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 class uncommitted_state {
  public:
@@ -170,4 +170,4 @@ class request_view final : public request_view_base {
   request_changes changes_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

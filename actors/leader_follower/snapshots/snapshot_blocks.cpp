@@ -2,7 +2,7 @@
 
 #include "runtime/mutants.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -51,4 +51,4 @@ std::string encode_snapshot_without_records(const snapshot_info& info,
   return bytes;
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -9,7 +9,7 @@
 
 #include <string>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Returns the blocks that precede the records: header, client sessions, epoch history and group
 /// configuration.
@@ -24,4 +24,4 @@ std::string encode_snapshot_without_records(const snapshot_info& info,
                                             const epoch_history& epochs,
                                             const group_configuration& members);
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -5,7 +5,7 @@
 #include <span>
 #include <string>
 
-namespace understudy {
+namespace understudy::raft {
 
 std::optional<status> snapshot_installer::step(const log_files& files, loaded_snapshot& snapshot) {
   const auto loaded = load_next_block(files, snapshot);
@@ -92,4 +92,4 @@ status snapshot_installer::finalize(const log_files& files, loaded_snapshot& sna
   return done{};
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

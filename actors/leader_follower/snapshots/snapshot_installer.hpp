@@ -14,7 +14,7 @@
 #include <memory>
 #include <optional>
 
-namespace understudy {
+namespace understudy::raft {
 
 /// Where a follower builds the state from a received snapshot. The state in use stays in place
 /// meanwhile.
@@ -52,4 +52,4 @@ class snapshot_installer {
   std::unique_ptr<snapshot_reader> reader_;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

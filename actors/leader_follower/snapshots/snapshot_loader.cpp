@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -211,4 +211,4 @@ status snapshot_loader::quarantine(const std::string& path) {
   return ports_.disk->sync_directory(files_.directory);
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

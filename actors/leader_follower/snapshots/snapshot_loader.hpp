@@ -28,7 +28,7 @@
 #include <span>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace rules {
 
@@ -106,4 +106,4 @@ class snapshot_loader {
       unusable_reason_;  ///< Why a snapshot that references engine files could not be used.
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -8,7 +8,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace {
 
@@ -420,4 +420,4 @@ void snapshot_manager::compact() {
       owner_, task{});
 }
 
-}  // namespace understudy
+}  // namespace understudy::raft

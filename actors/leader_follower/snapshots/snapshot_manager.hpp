@@ -27,7 +27,7 @@
 #include <set>
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 
 struct replica_store;
 
@@ -119,4 +119,4 @@ class snapshot_manager {
   time_point requested_until_{};
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -9,16 +9,16 @@
 #include "runtime/mutants.hpp"
 #include "runtime/node/memory_limit.hpp"
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 
 bool needs_snapshot(const change_log& log, log_index commit, const snapshot_id& offered) {
   if (mutant(bug::older_snapshot_installed)) return true;
   return offered.index > commit && log.epoch_at(offered.index) != offered.epoch;
 }
 
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules
 
-namespace understudy::snapshot_receiver {
+namespace understudy::raft::snapshot_receiver {
 
 namespace {
 
@@ -181,4 +181,4 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader body, con
     download_of(self).decline(chunk, from.node);
 }
 
-}  // namespace understudy::snapshot_receiver
+}  // namespace understudy::raft::snapshot_receiver

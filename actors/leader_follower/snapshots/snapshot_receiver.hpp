@@ -11,7 +11,7 @@
 #include "actors/replica/snapshots/snapshot_download.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
-namespace understudy {
+namespace understudy::raft {
 
 namespace rules {
 
@@ -37,4 +37,4 @@ void handle_chunk(follower_actor* self, message::SnapshotChunk::Reader chunk, co
 
 }  // namespace snapshot_receiver
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -10,7 +10,7 @@
 
 #include <algorithm>
 
-namespace understudy::snapshot_sender {
+namespace understudy::raft::snapshot_sender {
 
 namespace {
 
@@ -168,4 +168,4 @@ unsigned percent_sent(const leader_actor& self, node_id to) {
   return 0;
 }
 
-}  // namespace understudy::snapshot_sender
+}  // namespace understudy::raft::snapshot_sender

@@ -14,8 +14,11 @@
 #include <memory>
 
 namespace understudy {
-
 class snapshot_upload;
+}
+
+namespace understudy::raft {
+
 struct tracked_follower;
 
 /// The leader's state for one snapshot transfer.
@@ -48,4 +51,4 @@ void cancel(leader_actor* self, node_id to);
 unsigned percent_sent(const leader_actor& self, node_id to);
 
 }  // namespace snapshot_sender
-}  // namespace understudy
+}  // namespace understudy::raft

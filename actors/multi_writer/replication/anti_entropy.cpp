@@ -1,8 +1,8 @@
 #include "actors/multi_writer/replication/anti_entropy.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 #include <utility>

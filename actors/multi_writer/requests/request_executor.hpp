@@ -12,7 +12,7 @@
 #include "actors/replica/replies.hpp"
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "runtime/crdt/renewal.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/telemetry/handler_timer.hpp"
 
 #include <optional>

@@ -11,7 +11,7 @@
 #include "actors/multi_writer/group.hpp"
 #include "actors/multi_writer/routing/replica_tracker.hpp"
 #include "actors/replica/client_messages.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <functional>
 #include <string>

@@ -2,9 +2,9 @@
 
 #include "actors/multi_writer/storage/log_replayer.hpp"
 #include "runtime/ensure.hpp"
+#include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
-#include "runtime/loss_journal/conflict_list.hpp"
 
 #include <algorithm>
 

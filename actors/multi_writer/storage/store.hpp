@@ -14,8 +14,8 @@
 #include "actors/multi_writer/storage/entry_log.hpp"
 #include "actors/replica/change_feed.hpp"
 #include "runtime/crdt/request_view.hpp"
-#include "runtime/storage/log/log_files.hpp"
 #include "runtime/loss_journal/loss_journal.hpp"
+#include "runtime/storage/log/log_files.hpp"
 
 #include <array>
 #include <memory>

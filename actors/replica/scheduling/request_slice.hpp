@@ -4,7 +4,7 @@
 /// batch is split.
 
 #include "messages/handlers.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <cstddef>
 #include <optional>

@@ -1,8 +1,8 @@
 #include "actors/replica/snapshots/snapshot_export.hpp"
 
-#include "runtime/storage/state/keyed_hash.hpp"
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <utility>

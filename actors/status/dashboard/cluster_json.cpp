@@ -1,9 +1,9 @@
 #include "actors/status/dashboard/cluster_json.hpp"
 
 #include "actors/http/admin_client.hpp"
+#include "actors/replica/reporting.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/verdict.hpp"
-#include "actors/replica/reporting.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/json/json.hpp"
 

@@ -50,13 +50,13 @@ class report_provider {
   void query_view() {
     const auto admin = self_.node().registry->find(admin_key());
     if (!admin) view_awaited_until_ = {};  // The node is starting or stopping.
-    post(admin, node_view_query{[this, actor = self_.handle()](const auto& view) {
+    post(admin, node_snapshot_query{[this, actor = self_.handle()](const auto& view) {
            post(actor, task{[this, view] { write_reports(view); }});
          }});
   }
 
   /// Writes the reports outside the event loop, because the node's status queries the file system.
-  void write_reports(const std::shared_ptr<const node_view>& view) {
+  void write_reports(const std::shared_ptr<const node_snapshot>& view) {
     view_awaited_until_ = {};
     last_view_at_ = self_.now();
     if (std::exchange(is_writing_, true)) return;

@@ -8,8 +8,8 @@
 /// most five times per second, however many nodes ask.
 ///
 /// Receives: cluster_query, node_status_changed, ReportRequest, NodeReport, and the messages of
-/// outage_monitor. Sends: ReportRequest, NodeReport, node_view_query to the admin actor, and the
-/// command `describe` to the controller.
+/// outage_monitor. Sends: ReportRequest, NodeReport, node_snapshot_query to the admin actor, and
+/// the command `describe` to the controller.
 
 #include "actors/status/dashboard/cluster_record.hpp"
 #include "actors/status/node_list.hpp"

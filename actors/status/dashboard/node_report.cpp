@@ -22,7 +22,7 @@ bool has_same_members(message::ServiceStatus::Reader x, message::ServiceStatus::
   return true;
 }
 
-void write_partitions(message::ServiceStatus::Builder summary, const service_view& replicas) {
+void write_partitions(message::ServiceStatus::Builder summary, const replica_statuses& replicas) {
   auto list = summary.initPerPartition(static_cast<unsigned>(replicas.size()));
   unsigned position = 0;
   for (const auto& [partition, status_frame] : replicas) {
@@ -147,7 +147,7 @@ void write_actors(message::NodeReport::Builder out, const child_registry& root) 
 }  // namespace
 
 void write_report_status(message::NodeReport::Builder out, const node_context& node,
-                         const node_view& view, const cluster_layout& layout) {
+                         const node_snapshot& view, const cluster_layout& layout) {
   out.setWallMillis(node.ports.clock->wall_ms());
   std::vector<reported_service> services;
   for (const auto& each : layout.services) services.push_back({each.name, each.partitions});

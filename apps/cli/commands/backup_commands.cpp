@@ -1,9 +1,9 @@
 #include "apps/cli/commands/backup_commands.hpp"
 
-#include "actors/http/admin_client.hpp"
-#include "actors/http/backup_api.hpp"
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
+#include "actors/http/admin_client.hpp"
+#include "actors/http/backup_api.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/posix/atomic_file.hpp"
 #include "runtime/posix/posix_error.hpp"

@@ -3,10 +3,10 @@
 #include "actors/http/admin_client.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "actors/status/cluster_health.hpp"
+#include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/cluster/received_config.hpp"
 
 #include <capnp/serialize.h>
 
@@ -24,14 +24,14 @@ namespace {
 constexpr std::chrono::milliseconds view_query_timeout{2000};
 
 /// The response of one seed.
-struct seed_view {
+struct seed_response {
   std::string cluster;
   cluster_id id;
   node_config seed;
   cluster_view view;
 };
 
-result<seed_view> query_view(const cluster_config& config, node_config seed) try {
+result<seed_response> query_view(const cluster_config& config, node_config seed) try {
   const auto response =
       call_node(config, seed, {"GET", std::string{view_path}, ""}, view_query_timeout);
   if (!response) return response.error();
@@ -46,7 +46,7 @@ result<seed_view> query_view(const cluster_config& config, node_config seed) try
   auto view = decode_view({bytes.begin(), bytes.size()});
   if (!view) return view.error();
   seed.name = described.getNode();
-  return seed_view{
+  return seed_response{
       described.getCluster(), {described.getClusterId()}, std::move(seed), std::move(*view)};
 } catch (const kj::Exception&) {
   return failure{errc::corrupted, "the node's response is malformed"};
@@ -54,19 +54,19 @@ result<seed_view> query_view(const cluster_config& config, node_config seed) try
 
 /// Returns the newest view of the cluster to which the most seeds belong. Returns null if there is
 /// no view, or if two clusters tie. A forced recovery supersedes the former members.
-const seed_view* choose_view(const std::vector<seed_view>& answers) {
-  const auto support = [&](const seed_view& each) -> std::ptrdiff_t {
-    const auto is_successor = [&](const seed_view& other) {
+const seed_response* choose_view(const std::vector<seed_response>& answers) {
+  const auto support = [&](const seed_response& each) -> std::ptrdiff_t {
+    const auto is_successor = [&](const seed_response& other) {
       return rules::supersedes(other.id, each.id);
     };
     if (each.id.is_none() || std::ranges::any_of(answers, is_successor)) return 0;
-    return std::ranges::count(answers, each.id, &seed_view::id);
+    return std::ranges::count(answers, each.id, &seed_response::id);
   };
-  const auto best = std::ranges::max_element(answers, {}, [&](const seed_view& each) {
+  const auto best = std::ranges::max_element(answers, {}, [&](const seed_response& each) {
     return std::pair{support(each), each.view.version};
   });
   if (best == answers.end()) return nullptr;
-  const bool is_tied = std::ranges::any_of(answers, [&](const seed_view& each) {
+  const bool is_tied = std::ranges::any_of(answers, [&](const seed_response& each) {
     return each.id != best->id && support(each) == support(*best);
   });
   return is_tied ? nullptr : &*best;
@@ -75,14 +75,14 @@ const seed_view* choose_view(const std::vector<seed_view>& answers) {
 /// Replaces the nodes of `config` by the nodes of `view`. A seed keeps the address at which the
 /// seed has responded, because the operator's machine may reach a node only through a tunnel.
 discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config,
-                                 const std::vector<seed_view>& answers) {
+                                 const std::vector<seed_response>& answers) {
   const auto tls = config.uses_tls() ? config.nodes.front().tls : "";
   std::vector<node_config> nodes;
   for (const auto& each : view.nodes) {
     auto& node = nodes.emplace_back(contact_of(each));
     const auto* listed = config.find_node(each.name);
     const auto answer =
-        std::ranges::find(answers, each.name, [](const seed_view& x) { return x.seed.name; });
+        std::ranges::find(answers, each.name, [](const seed_response& x) { return x.seed.name; });
     if (answer != answers.end()) node.admin = admin_endpoint(answer->seed);
     if (listed != nullptr && node.admin.port == 0) node.admin = listed->admin;
     if (listed != nullptr && node.certificate_name.empty())
@@ -106,15 +106,15 @@ discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config
 }  // namespace
 
 discovered_cluster discover_cluster(cluster_config config) {
-  std::vector<std::future<result<seed_view>>> queries;
+  std::vector<std::future<result<seed_response>>> queries;
   std::vector<std::jthread> threads;
   for (const auto* each : admin_nodes(config)) {
-    std::packaged_task<result<seed_view>()> query{
+    std::packaged_task<result<seed_response>()> query{
         [&config, each] { return query_view(config, *each); }};
     queries.push_back(query.get_future());
     threads.emplace_back(std::move(query));
   }
-  std::vector<seed_view> answers;
+  std::vector<seed_response> answers;
   for (auto& each : queries)
     if (auto answer = each.get()) answers.push_back(std::move(*answer));
   const auto* chosen = choose_view(answers);

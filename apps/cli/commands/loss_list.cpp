@@ -5,8 +5,8 @@
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/json/json.hpp"
-#include "runtime/posix/live_disk.hpp"
 #include "runtime/net/http/entity_path.hpp"
+#include "runtime/posix/live_disk.hpp"
 
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>

@@ -5,9 +5,9 @@
 
 #include <understudy/app.hpp>
 
-#include "runtime/net/http/message.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/net/http/message.hpp"
 
 #include <map>
 #include <optional>

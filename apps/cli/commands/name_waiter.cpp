@@ -2,9 +2,9 @@
 
 #include "actors/http/admin_responses.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/socket.hpp"
-#include "runtime/net/tls/certificate_store.hpp"
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
-#include "actors/http/admin_client.hpp"
 #include "actors/cluster/forced_recovery.hpp"
 #include "actors/cluster/lost_nodes_recovery.hpp"
+#include "actors/http/admin_client.hpp"
 #include "actors/status/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"

@@ -23,7 +23,7 @@ constexpr std::uint64_t unlimited_bytes = UINT64_MAX;
 
 /// Appends replay state records to a loss journal. Holds the lock of the journal's directory,
 /// because two concurrent replays would submit every request twice.
-class replay_journal {
+class replay_progress {
  public:
   status open(const std::string& directory) {
     auto locked = live_disk::open_directory(directory);
@@ -170,7 +170,7 @@ void print_result(const listed_loss& entry, const std::string& state, const std:
 
 /// Replays one lost write. Records the attempt in the journal before submitting, so that a crash
 /// cannot cause a second submission.
-status replay(const listed_loss& entry, replay_journal& journal, replay_state& progress) {
+status replay(const listed_loss& entry, replay_progress& journal, replay_state& progress) {
   const bool overwrite = progress.options.overwrite;
   const auto if_match = overwrite ? 0 : progress.expected.get(entry.record);
   replay_outcome outcome{loss_state::REPLAY_REJECTED, {}, 0, true};
@@ -197,7 +197,7 @@ status replay(const listed_loss& entry, replay_journal& journal, replay_state& p
 
 /// Replays the lost writes of one data directory while holding the locks of the journals.
 status replay_directory(const std::string& data, replay_state& progress) {
-  std::map<std::string, replay_journal> journals;
+  std::map<std::string, replay_progress> journals;
   loss_list before;
   if (auto added = load_losses(before, progress.application, data); !added) return added;
   for (const auto& entry : before.losses)

@@ -1,8 +1,8 @@
-#include "actors/status/admin_actor.hpp"
-#include "actors/http/admin_api.hpp"
 #include "actors/cluster/metadata_group.hpp"
+#include "actors/http/admin_api.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "actors/status/admin_actor.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/name_waiter.hpp"
 #include "apps/cli/commands/node_assembly.hpp"
@@ -14,8 +14,8 @@
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/join/join_client.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/node/memory_limit.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <deque>
 #include <map>

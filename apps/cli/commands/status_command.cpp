@@ -1,7 +1,7 @@
+#include "actors/replica/reporting.hpp"
 #include "actors/status/cluster_status.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/verdict.hpp"
-#include "actors/replica/reporting.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"

@@ -67,7 +67,7 @@ void client_socket::on_transferred(std::size_t remaining) {
   write_progress_ = active_ = true;
   bytes_in_caf_ = remaining;
   if (remaining != 0) return;
-  (void)send_queue(descriptor());  // CAF's next write notices a broken socket.
+  (void)flush_queue(descriptor());  // CAF's next write notices a broken socket.
   if (!queue_.empty()) return pass_piece_to_caf();
   context_.ack_writes(handle_, false);
   flushing_scribe_.reset();
@@ -102,7 +102,7 @@ bool client_socket::send_bytes(std::string& bytes) {
 }
 
 /// Sends as much of the queue as `socket` accepts. Returns false if the socket is broken.
-bool client_socket::send_queue(int socket) {
+bool client_socket::flush_queue(int socket) {
   while (!queue_.empty()) {
     const auto rest = std::string_view{queue_.front()}.substr(queue_offset_);
     const auto sent = send_nonblocking(socket, rest);
@@ -134,7 +134,7 @@ client_socket::send_result client_socket::send_detached(std::string& output) {
   // The replies in CAF's buffer must go out first.
   if (flushing_scribe_ && !flushing_scribe_->unique()) return send_result::would_block;
   flushing_scribe_.reset();
-  if (!send_queue(duplicate_.get())) return send_result::broken;
+  if (!flush_queue(duplicate_.get())) return send_result::broken;
   if (!queue_.empty()) return send_result::would_block;
   if (tls_ && sealed_.empty()) tls_->seal(std::exchange(output, {}), sealed_);
   auto& unsent = tls_ ? sealed_ : output;

@@ -106,7 +106,7 @@ class client_socket {
   int descriptor() const { return static_cast<int>(handle_.id()); }
   void set_read_size(std::size_t bytes);
   bool send_bytes(std::string& bytes);
-  bool send_queue(int socket);
+  bool flush_queue(int socket);
   void pass_piece_to_caf();
   void drop_from_queue(std::size_t bytes);
   void send_close_notify();

@@ -195,7 +195,9 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
                      "TOML file with nodes, clients and faults (docs/lab.md)");
   auto* plan = command.add_option("--plan", args->plan,
                                   "Run only the fault plan in this TOML file (docs/faults.md)");
-  command.add_option("--faults", args->faults, "Built-in fault plans to run (default: all except grow and replace-node)")
+  command
+      .add_option("--faults", args->faults,
+                  "Built-in fault plans to run (default: all except grow and replace-node)")
       ->delimiter(',')
       ->check(CLI::IsMember(plan_names()))
       ->excludes(plan);

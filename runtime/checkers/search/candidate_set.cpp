@@ -8,13 +8,13 @@ namespace understudy::checkers {
 namespace {
 
 /// Returns true if `a` has all usable and settled bits of `b`. Does not compare the states.
-bool subsumes(candidate_view a, candidate_view b) {
+bool subsumes(candidate_span a, candidate_span b) {
   for (std::size_t i = 1; i < a.size(); ++i)
     if ((b[i] & ~a[i]) != 0) return false;
   return true;
 }
 
-std::uint64_t hash_of(candidate_view c) {
+std::uint64_t hash_of(candidate_span c) {
   std::uint64_t hash = 0;
   for (const auto word : c) {
     hash = (hash ^ word) * 0x9e3779b97f4a7c15u;
@@ -23,7 +23,7 @@ std::uint64_t hash_of(candidate_view c) {
   return hash;
 }
 
-int allowed_bits(candidate_view c) {
+int allowed_bits(candidate_span c) {
   int bits = 0;
   for (const auto word : c.subspan(1)) bits += std::popcount(word);
   return bits;
@@ -31,7 +31,7 @@ int allowed_bits(candidate_view c) {
 
 }  // namespace
 
-bool candidate_set::covers(candidate_view c) const {
+bool candidate_set::covers(candidate_span c) const {
   if (const auto same = by_hash_.find(hash_of(c)); same != by_hash_.end())
     for (const auto row_index : same->second)
       if (std::ranges::equal(row(row_index), c)) return true;
@@ -44,7 +44,7 @@ bool candidate_set::covers(candidate_view c) const {
                      [&](std::uint32_t row_index) { return subsumes(row(row_index), c); });
 }
 
-bool candidate_set::add(candidate_view c) {
+bool candidate_set::add(candidate_span c) {
   if (covers(c)) return false;
   auto& row_indexes = by_state_[c[0]];
   const auto compared = std::min(row_indexes.size(), compared_max);
@@ -81,7 +81,7 @@ std::size_t candidate_set::bytes() const {
 
 void candidate_set::keep_best(std::size_t count) {
   std::vector<candidate> sorted;
-  for_each([&](candidate_view c) { sorted.emplace_back(c.begin(), c.end()); });
+  for_each([&](candidate_span c) { sorted.emplace_back(c.begin(), c.end()); });
   std::ranges::stable_sort(sorted, std::ranges::greater{},
                            [](const candidate& c) { return allowed_bits(c); });
   clear();

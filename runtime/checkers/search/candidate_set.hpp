@@ -31,7 +31,7 @@ struct candidate_layout {
 };
 
 using candidate = std::vector<std::uint64_t>;
-using candidate_view = std::span<const std::uint64_t>;
+using candidate_span = std::span<const std::uint64_t>;
 
 class candidate_set {
  public:
@@ -40,10 +40,10 @@ class candidate_set {
   /// Adds the search candidate `c` and removes the candidates that `c` subsumes, that is, those
   /// with the same object state and a subset of the bits of `c`. Returns false, and changes
   /// nothing, if an existing candidate subsumes `c`.
-  bool add(candidate_view c);
+  bool add(candidate_span c);
   /// Returns true if the set is found to hold a candidate that makes the search candidate `c`
   /// redundant, by having the same object state and at least the bits of `c`.
-  bool covers(candidate_view c) const;
+  bool covers(candidate_span c) const;
   void clear();
 
   std::size_t size() const { return live_count_; }
@@ -62,7 +62,7 @@ class candidate_set {
   /// The maximum number of stored candidates that one check for a redundant candidate examines. The
   /// check takes the newest candidates that have the same object state.
   static constexpr std::size_t compared_max = 2048;
-  candidate_view row(std::size_t row_index) const {
+  candidate_span row(std::size_t row_index) const {
     return {rows_.data() + row_index * layout_.row_words(), layout_.row_words()};
   }
 

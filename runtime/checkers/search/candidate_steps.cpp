@@ -49,7 +49,7 @@ void candidate_steps::hide_before_set(candidate& c) const {
 }
 
 // Returns true if the new state settled an operation, or enables a cas that is not settled yet.
-bool candidate_steps::makes_progress(candidate_view before, candidate_view after) const {
+bool candidate_steps::makes_progress(candidate_span before, candidate_span after) const {
   if (!std::ranges::equal(before.subspan(1 + words_), after.subspan(1 + words_))) return true;
   for (slot each = 0; each < slots_.slots(); ++each) {
     if (slots_[each] == slot_table::free || is_settled(after, each)) continue;
@@ -59,7 +59,7 @@ bool candidate_steps::makes_progress(candidate_view before, candidate_view after
   return false;
 }
 
-bool candidate_steps::is_restorable(candidate_view c, const encoded_operation& op) const {
+bool candidate_steps::is_restorable(candidate_span c, const encoded_operation& op) const {
   if (states_.last_restoring_invocation(op) > position_) return true;
   for (slot each = 0; each < slots_.slots(); ++each)
     if (slots_[each] != slot_table::free && is_usable(c, each) &&
@@ -70,7 +70,7 @@ bool candidate_steps::is_restorable(candidate_view c, const encoded_operation& o
 
 // Returns true if a pending or later operation requires a state that was reachable from `previous`,
 // and no remaining mutation can restore that state.
-bool candidate_steps::is_dead_end(candidate_view c, object_states::state previous) const {
+bool candidate_steps::is_dead_end(candidate_span c, object_states::state previous) const {
   const auto current = state_of(c);
   if (const auto* later = states_.find_later_invalidated(previous, current, position_))
     if (!is_restorable(c, *later)) return true;
@@ -89,7 +89,7 @@ bool candidate_steps::is_dead_end(candidate_view c, object_states::state previou
 // settled. Linearizing such a mutation gains nothing. Mutations that were hidden before the useless
 // mutation can take the same position, because no operation observes the state until the next
 // `set`.
-bool candidate_steps::is_useless(candidate_view c, slot s) const {
+bool candidate_steps::is_useless(candidate_span c, slot s) const {
   if (states_.last_enabled_invocation(operation_at(s)) > position_) return false;
   const auto& enabled = slots_.enabled_by(s);
   for (std::size_t word = 0; word < words_; ++word)
@@ -101,7 +101,7 @@ bool candidate_steps::is_useless(candidate_view c, slot s) const {
   return true;
 }
 
-bool candidate_steps::is_worth_linearizing(candidate_view c, slot s) const {
+bool candidate_steps::is_worth_linearizing(candidate_span c, slot s) const {
   return operation_at(s).is_mutation() && is_usable(c, s) && !is_useless(c, s);
 }
 
@@ -114,7 +114,7 @@ void candidate_steps::normalize_useless(candidate& c) const {
   }
 }
 
-std::optional<candidate_steps::step_result> candidate_steps::linearize(candidate_view c, slot s) {
+std::optional<candidate_steps::step_result> candidate_steps::linearize(candidate_span c, slot s) {
   const auto before = state_of(c);
   const auto after = states_.apply(before, operation_at(s));
   if (!after) return {};
@@ -148,14 +148,14 @@ std::uint64_t effect_key(const encoded_operation& op, object_states::state after
 // Returns true if the mutation is settled and is either useless or leaves the state unchanged. A
 // `set` that leaves the state unchanged is still needed, because the `set` can hide other
 // mutations.
-bool candidate_steps::is_redundant(candidate_view c, slot s, object_states::state after) const {
+bool candidate_steps::is_redundant(candidate_span c, slot s, object_states::state after) const {
   return is_settled(c, s) && (is_useless(c, s) || (after == state_of(c) && !is_set(s)));
 }
 
 // Among mutations with the same effect, only the mutation that completes first is tried. Any
 // linearization that uses a later mutation here could swap the two mutations. Settled and unsettled
 // mutations are grouped separately, because an unsettled mutation cannot be omitted.
-void candidate_steps::collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out) {
+void candidate_steps::collect_moves(candidate_span c, bool allow_sets, std::vector<slot>& out) {
   out.clear();
   moves_.clear();
   for (slot each = 0; each < slots_.slots(); ++each) {

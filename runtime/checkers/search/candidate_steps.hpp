@@ -42,35 +42,35 @@ class candidate_steps {
   /// Linearizes a pending mutation in the search candidate `c` at the current history position, and
   /// returns the resulting candidate. `s` is the mutation's bit position (slot). Returns nullopt if
   /// the mutation cannot take effect or rules out every valid linearization.
-  std::optional<step_result> linearize(candidate_view c, slot s);
+  std::optional<step_result> linearize(candidate_span c, slot s);
   /// Fills `out` with the bit positions (slots) of the pending mutations that the search should try
   /// to linearize next in the candidate `c`. The most promising mutation comes last. Includes
   /// unconditional writes only if `allow_sets` is true.
-  void collect_moves(candidate_view c, bool allow_sets, std::vector<slot>& out);
+  void collect_moves(candidate_span c, bool allow_sets, std::vector<slot>& out);
 
   /// Returns true if linearizing the pending mutation at bit position `s` of the search candidate
   /// `c` may still produce an object state that another operation requires.
-  bool is_worth_linearizing(candidate_view c, slot s) const;
-  bool is_settled(candidate_view c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
-  bool is_usable(candidate_view c, slot s) const { return has_bit(c.data() + 1, s); }
+  bool is_worth_linearizing(candidate_span c, slot s) const;
+  bool is_settled(candidate_span c, slot s) const { return has_bit(c.data() + 1 + words_, s); }
+  bool is_usable(candidate_span c, slot s) const { return has_bit(c.data() + 1, s); }
   bool is_set(slot s) const { return operation_at(s).kind == encoded_operation::kind::set; }
 
  private:
   const encoded_operation& operation_at(slot s) const { return states_.operations()[slots_[s]]; }
   std::uint64_t* usable_bits(candidate& c) const { return c.data() + 1; }
   std::uint64_t* settled_bits(candidate& c) const { return c.data() + 1 + words_; }
-  object_states::state state_of(candidate_view c) const {
+  object_states::state state_of(candidate_span c) const {
     return static_cast<object_states::state>(c[0]);
   }
 
   void hide_before_set(candidate& c) const;
   void settle(candidate& c);
   bool settles_in(object_states::state s, const encoded_operation& op) const;
-  bool makes_progress(candidate_view before, candidate_view after) const;
-  bool is_dead_end(candidate_view c, object_states::state previous) const;
-  bool is_restorable(candidate_view c, const encoded_operation& op) const;
-  bool is_redundant(candidate_view c, slot s, object_states::state after) const;
-  bool is_useless(candidate_view c, slot s) const;
+  bool makes_progress(candidate_span before, candidate_span after) const;
+  bool is_dead_end(candidate_span c, object_states::state previous) const;
+  bool is_restorable(candidate_span c, const encoded_operation& op) const;
+  bool is_redundant(candidate_span c, slot s, object_states::state after) const;
+  bool is_useless(candidate_span c, slot s) const;
   void normalize_useless(candidate& c) const;
 
   struct move {

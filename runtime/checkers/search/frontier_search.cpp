@@ -78,7 +78,7 @@ class frontier_pass {
   void on_invocation(slot s, std::size_t position) {
     const auto expired = slots_.expired_slots(position);
     next_.clear();
-    frontier_.for_each([&](candidate_view old) {
+    frontier_.for_each([&](candidate_span old) {
       candidate c{old.begin(), old.end()};
       c[0] = steps_.canonical_state(static_cast<object_states::state>(c[0]));
       steps_.on_invocation(c, s);
@@ -94,7 +94,7 @@ class frontier_pass {
     visited_.clear();
     visited_without_progress_.clear();
     moves_tried_ = 0;
-    frontier_.for_each([&](candidate_view old) {
+    frontier_.for_each([&](candidate_span old) {
       candidate c{old.begin(), old.end()};
       c[0] = steps_.canonical_state(static_cast<object_states::state>(c[0]));
       const bool settled = steps_.is_settled(c, s);
@@ -131,7 +131,7 @@ class frontier_pass {
     }
   }
 
-  void try_move(candidate_view from, slot s, slot target, std::vector<search_node>& stack) {
+  void try_move(candidate_span from, slot s, slot target, std::vector<search_node>& stack) {
     if (beam_width_ != unlimited && ++moves_tried_ > 8 * beam_width_ + 256) {
       pruned_ = true;
       return;

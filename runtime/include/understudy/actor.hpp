@@ -18,6 +18,7 @@
 #include "runtime/ports/clock.hpp"          // IWYU pragma: export
 #include "runtime/ports/executor.hpp"       // IWYU pragma: export
 #include "runtime/ports/log_sink.hpp"       // IWYU pragma: export
+#include "runtime/ports/ports.hpp"          // IWYU pragma: export
 #include "runtime/ports/random.hpp"         // IWYU pragma: export
 
 #include <functional>

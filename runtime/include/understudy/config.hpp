@@ -9,7 +9,7 @@
 #include "runtime/config/address_config.hpp"
 #include "runtime/config/patterns.hpp"  // IWYU pragma: export
 #include "runtime/config/singleton_config.hpp"
-#include "runtime/config/timing.hpp"              // IWYU pragma: export
+#include "runtime/config/timing.hpp"            // IWYU pragma: export
 #include "runtime/service/conflict_policy.hpp"  // IWYU pragma: export
 #include "runtime/service/partition.hpp"
 #include "runtime/service/read_policy.hpp"

@@ -33,10 +33,10 @@
 
 #include <understudy/record.hpp>
 
-#include "runtime/service/receiver_info.hpp"
 #include "runtime/service/handler_traits.hpp"
 #include "runtime/service/key.hpp"      // IWYU pragma: export
 #include "runtime/service/key_set.hpp"  // IWYU pragma: export
+#include "runtime/service/receiver_info.hpp"
 #include "runtime/service/record_kinds.hpp"
 
 #include <capnp/any.h>

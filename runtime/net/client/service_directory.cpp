@@ -1,8 +1,8 @@
 #include "runtime/net/client/service_directory.hpp"
 
-#include "runtime/service/receiver_info.hpp"
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/entity_path.hpp"
+#include "runtime/service/receiver_info.hpp"
 
 #include <nlohmann/json.hpp>
 

@@ -1,7 +1,7 @@
 #include "runtime/net/client/watch_runner.hpp"
 
-#include "runtime/service/receiver_info.hpp"
 #include "runtime/net/http/tls_stream.hpp"
+#include "runtime/service/receiver_info.hpp"
 
 namespace understudy::outside {
 

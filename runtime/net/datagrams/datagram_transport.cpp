@@ -1,10 +1,10 @@
 #include "runtime/net/datagrams/datagram_transport.hpp"
 
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/posix_error.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/posix_error.hpp"
 
 #include <algorithm>
 #include <array>

@@ -13,8 +13,8 @@
 #include <understudy/config.hpp>
 
 #include "messages/wire.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <functional>
 #include <thread>

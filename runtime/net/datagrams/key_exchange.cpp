@@ -1,8 +1,8 @@
 #include "runtime/net/datagrams/key_exchange.hpp"
 
+#include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/posix_error.hpp"
-#include "runtime/net/tls/certificate_store.hpp"
 
 #include <poll.h>
 #include <set>

@@ -18,10 +18,10 @@
 #include "runtime/net/datagrams/address_cache.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/log_limiter.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <functional>
 #include <thread>

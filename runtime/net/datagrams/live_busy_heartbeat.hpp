@@ -21,12 +21,12 @@
 /// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
 /// failure, and a warning is logged once.
 
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/stall_detector.hpp"
 #include "runtime/net/datagrams/datagram_keyring.hpp"
 #include "runtime/net/datagrams/datagram_transport.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/stall_detector.hpp"
 
 #include <functional>
 #include <mutex>

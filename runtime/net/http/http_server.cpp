@@ -1,5 +1,6 @@
 #include "runtime/net/http/http_server.hpp"
 
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_exchange.hpp"
@@ -11,7 +12,6 @@
 #include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_limit.hpp"
-#include "runtime/cluster/user_directory.hpp"
 
 #include <kj/async-unix.h>
 #include <kj/compat/http.h>

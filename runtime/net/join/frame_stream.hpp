@@ -3,8 +3,8 @@
 /// links. All functions block, and fail at the stream's deadline or when the stream is cancelled.
 
 #include "messages/wire.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <chrono>
 #include <memory>

@@ -3,11 +3,11 @@
 #include "messages/text.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/posix/live_random.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/posix/live_random.hpp"
 
 #include <sys/timerfd.h>
 

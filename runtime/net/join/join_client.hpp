@@ -7,8 +7,8 @@
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/join_token.hpp"
-#include "runtime/posix/live_disk.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/posix/live_disk.hpp"
 
 #include <optional>
 #include <string>

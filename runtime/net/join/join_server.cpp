@@ -2,12 +2,12 @@
 
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/links/link_hello.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
 #include <future>

@@ -2,10 +2,10 @@
 
 #include <understudy/actor.hpp>
 
-#include "runtime/node/controller_client.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <sys/socket.h>
 

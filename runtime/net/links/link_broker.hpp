@@ -24,7 +24,7 @@
 /// Bounds: unauthenticated connections (without a valid Hello) are limited in number, bytes and
 /// time. Invalid input from a peer is counted and logged, and at worst closes the connection.
 
-#include "actors/node/cluster_id_actor.hpp"
+#include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/descriptor_budget.hpp"

@@ -7,21 +7,22 @@ namespace understudy {
 link_network::link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits)
     : bytes_max_(limits.max_inflight), frame_max_(limits.max_frame) {
   for (const auto& node : nodes)
-    if (node.id != self) outboxes_.emplace(node.id, std::make_unique<outbox>(limits.max_inflight));
+    if (node.id != self)
+      send_queues_.emplace(node.id, std::make_unique<send_queue>(limits.max_inflight));
 }
 
-outbox* link_network::find(node_id node) const {
-  auto it = outboxes_.find(node);
-  if (it != outboxes_.end()) return it->second.get();
+send_queue* link_network::find(node_id node) const {
+  auto it = send_queues_.find(node);
+  if (it != send_queues_.end()) return it->second.get();
   std::lock_guard lock{mutex_};
   it = discovered_.find(node);
   return it == discovered_.end() ? nullptr : it->second.get();
 }
 
-outbox* link_network::add(node_id node) {
+send_queue* link_network::add(node_id node) {
   if (auto* existing = find(node)) return existing;
   std::lock_guard lock{mutex_};
-  return discovered_.emplace(node, std::make_unique<outbox>(bytes_max_)).first->second.get();
+  return discovered_.emplace(node, std::make_unique<send_queue>(bytes_max_)).first->second.get();
 }
 
 std::string link_network::dial_error(node_id to) const {

@@ -33,13 +33,13 @@ class link_network final : public network {
   void set_dial_error(node_id to, std::string error);
 
   /// Returns the send queue for `node`, or null if `node` is unknown or is the local node.
-  outbox* find(node_id node) const;
+  send_queue* find(node_id node) const;
   /// Returns the send queue for `node`. Creates the queue if `node` was discovered at run time and
   /// has no queue yet.
-  outbox* add(node_id node);
+  send_queue* add(node_id node);
 
   // Sets the link broker that send() wakes. The broker calls this function before opening any
-  // outbox.
+  // send queue.
   void attach(caf::actor broker) { broker_ = std::move(broker); }
   /// Lets the next send() wake the link broker, the actor that writes to the sockets. The broker
   /// calls this function before draining the send queues, so that a frame that is queued later is
@@ -49,11 +49,11 @@ class link_network final : public network {
  private:
   /// The send queues for the nodes in the configuration file. The map is immutable and needs no
   /// lock.
-  std::unordered_map<node_id, std::unique_ptr<outbox>> outboxes_;
+  std::unordered_map<node_id, std::unique_ptr<send_queue>> send_queues_;
   mutable std::mutex mutex_;
-  /// The outboxes of nodes that were discovered at run time. Guarded by `mutex_`. Entries are never
-  /// removed.
-  std::unordered_map<node_id, std::unique_ptr<outbox>> discovered_;
+  /// The send queues of nodes that were discovered at run time. Guarded by `mutex_`. Entries are
+  /// never removed.
+  std::unordered_map<node_id, std::unique_ptr<send_queue>> discovered_;
   std::unordered_map<node_id, std::string> dial_errors_;  ///< Guarded by `mutex_`.
   std::size_t bytes_max_;
   std::size_t frame_max_;

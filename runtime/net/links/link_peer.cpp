@@ -27,7 +27,7 @@ void limit_unsent_bytes(int descriptor) {
 
 }  // namespace
 
-link_peer::link_peer(const node_context& self, peer identity, outbox& queue)
+link_peer::link_peer(const node_context& self, peer identity, send_queue& queue)
     : self_(self),
       identity_(std::move(identity)),
       dialed_by_self_(should_dial(self.name, identity_.name)),

@@ -18,7 +18,7 @@ class link_peer {
  public:
   /// Creates the connection state for the remote node `identity`, whose send queue is `queue`.
   /// `self` and `queue` must outlive this object.
-  link_peer(const node_context& self, peer identity, outbox& queue);
+  link_peer(const node_context& self, peer identity, send_queue& queue);
   /// Stops exporting the peer's metric. Call only before destroying this object.
   void remove_metric();
 

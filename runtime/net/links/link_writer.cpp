@@ -15,18 +15,18 @@ constexpr std::size_t bytes_per_write_max = 1u << 20;
 
 void link_writer::open() {
   blocked_ = false;
-  outbox_.open();
+  send_queue_.open();
 }
 
 void link_writer::close() {
   stager_.clear();
   blocked_ = false;
-  outbox_.close();
+  send_queue_.close();
 }
 
 bool link_writer::write(caf::io::abstract_broker& broker, link_connection& link) {
   if (blocked_) return false;
-  outbox_.drain_into(stager_);
+  send_queue_.drain_into(stager_);
   for (std::size_t written = 0; !stager_.empty();) {
     if (written >= bytes_per_write_max) return true;
     const auto chunk = next_chunk(link);
@@ -68,7 +68,7 @@ bool link_writer::on_transferred(std::size_t written, std::size_t remaining) {
 void link_writer::count_written(std::size_t bytes) {
   const auto plaintext_bytes = std::min(bytes, unwritten_bytes_);
   unwritten_bytes_ -= plaintext_bytes;
-  outbox_.on_written(plaintext_bytes);
+  send_queue_.on_written(plaintext_bytes);
   bytes_sent_.add(static_cast<double>(bytes));
 }
 

@@ -18,13 +18,13 @@ namespace understudy {
 class link_writer {
  public:
   /// Creates a writer that drains the send queue `queue`, which must outlive the writer.
-  link_writer(outbox& queue, metrics::counter bytes_sent)
-      : outbox_(queue), bytes_sent_(std::move(bytes_sent)) {}
+  link_writer(send_queue& queue, metrics::counter bytes_sent)
+      : send_queue_(queue), bytes_sent_(std::move(bytes_sent)) {}
 
   /// Starts accepting frames for a new connection.
   void open();
 
-  /// Discards all unsent frames. The outbox rejects new frames until the next open().
+  /// Discards all unsent frames. The send queue rejects new frames until the next open().
   void close();
 
   /// Writes queued frames to the peer's socket until the send queue is empty, the socket is full or
@@ -43,7 +43,7 @@ class link_writer {
   std::string_view next_chunk(link_connection& link);
   void count_written(std::size_t bytes);
 
-  outbox& outbox_;
+  send_queue& send_queue_;
   frame_stager stager_;
   std::vector<char> plaintext_;
   std::string sealed_;

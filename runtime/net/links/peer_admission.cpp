@@ -2,8 +2,9 @@
 
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
-#include "actors/node/data_directory_monitor.hpp"
+#include "runtime/node/former_member.hpp"
 
 #include <fmt/format.h>
 

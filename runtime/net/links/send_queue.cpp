@@ -20,7 +20,7 @@ bool is_urgent(const frame& f) {
 
 }  // namespace
 
-errc outbox::push(const frame& f) {
+errc send_queue::push(const frame& f) {
   const auto size = f.size() + wire_header_bytes;
   const bool has_priority = is_urgent(f);
   std::lock_guard lock{mutex_};
@@ -32,12 +32,12 @@ errc outbox::push(const frame& f) {
   return errc::none;
 }
 
-void outbox::open() {
+void send_queue::open() {
   std::lock_guard lock{mutex_};
   open_ = true;
 }
 
-void outbox::close() {
+void send_queue::close() {
   // Declared before the lock, so that the frames are freed after unlocking.
   std::deque<frame> dropped[2];
   std::lock_guard lock{mutex_};
@@ -47,7 +47,7 @@ void outbox::close() {
   dropped[1].swap(urgent_);
 }
 
-void outbox::drain_into(frame_stager& stager) {
+void send_queue::drain_into(frame_stager& stager) {
   std::deque<frame> queued;
   std::deque<frame> urgent;
   {
@@ -60,12 +60,12 @@ void outbox::drain_into(frame_stager& stager) {
                 [&stager](frame& each) { stager.add_urgent(std::move(each)); });
 }
 
-void outbox::on_written(std::size_t bytes) {
+void send_queue::on_written(std::size_t bytes) {
   std::lock_guard lock{mutex_};
   inflight_bytes_ -= std::min(bytes, inflight_bytes_);
 }
 
-std::size_t outbox::inflight_bytes() const {
+std::size_t send_queue::inflight_bytes() const {
   std::lock_guard lock{mutex_};
   return inflight_bytes_;
 }

@@ -16,12 +16,12 @@
 
 namespace understudy {
 
-class outbox {
+class send_queue {
  public:
-  explicit outbox(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit send_queue(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  /// Queues `f`. Returns errc::none on success, errc::unreachable if the outbox is closed, and
-  /// errc::overloaded if the outbox is full.
+  /// Queues `f`. Returns errc::none on success, errc::unreachable if the send queue is closed, and
+  /// errc::overloaded if the send queue is full.
   errc push(const frame& f);
 
   // Starts accepting frames. This function and the next three are called by the event loop.

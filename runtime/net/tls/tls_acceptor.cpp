@@ -1,12 +1,12 @@
 #include "runtime/net/tls/tls_acceptor.hpp"
 
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/cluster/user_directory.hpp"
 
 #include <ctime>
 #include <deque>

@@ -15,8 +15,8 @@
 /// - At `connections_max`, a new connection displaces the connection that has waited longest for
 ///   its client.
 
-#include "runtime/posix/socket.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
+#include "runtime/posix/socket.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <functional>

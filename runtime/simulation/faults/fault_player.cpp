@@ -216,7 +216,10 @@ fault resolve_targets(world& sim, fault f) {
 void validate_fault(world& sim, const fault& f) {
   const auto& traits = traits_of(f.kind);
   if (changes_nodes(f.kind))
-    sim.fail("only the explicit faults of a simulated_cluster with `elastic = true` can change the nodes: " + to_string(f));
+    sim.fail(
+        "only the explicit faults of a simulated_cluster with `elastic = true` can change the "
+        "nodes: " +
+        to_string(f));
   if (f.nodes.size() < traits.nodes_min) sim.fail("fault names too few nodes: " + to_string(f));
   for (const auto& name : f.nodes)
     if (name != current_leader) (void)sim.find(name);

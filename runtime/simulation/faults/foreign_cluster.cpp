@@ -1,6 +1,6 @@
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 
-#include "actors/node/data_directory_monitor.hpp"
+#include "runtime/node/former_member.hpp"
 #include "runtime/simulation/world.hpp"
 
 namespace understudy::sim {

@@ -39,7 +39,7 @@
 
 namespace understudy {
 
-class sync_journal;
+class redo_log;
 
 /// The bytes of one log entry (a serialized Cap'n Proto message, 8-byte aligned). The log, the
 /// network links and the uncommitted state share the bytes without copying. This object keeps the
@@ -103,9 +103,9 @@ struct log_options {
   duration sync_interval{0};
   /// What the last crash may have done to unsynced records. Tells recovery which damage to expect.
   unsynced_tail tail_state = unsynced_tail::none;
-  /// The node's journal, through which the log shares its syncs with the node's other logs. Must be
-  /// set while a node runs on the data directory.
-  std::shared_ptr<sync_journal> journal = {};
+  /// The node's redo log, through which the log shares its syncs with the node's other logs. Must
+  /// be set while a node runs on the data directory.
+  std::shared_ptr<redo_log> redo = {};
 };
 
 class change_log {
@@ -193,7 +193,7 @@ class change_log {
 ///
 /// First fences any earlier log instance with the same directory and disk object: waits for that
 /// instance's running jobs, and makes the queued jobs fail with `wrong_owner`. Then completes the
-/// segments with the writes in the sync journal (flush_journal()).
+/// segments with the writes in the redo log (flush_redo_log()).
 result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> storage,
                                                        std::shared_ptr<executor> jobs,
                                                        std::shared_ptr<clock> time,

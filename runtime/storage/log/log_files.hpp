@@ -55,7 +55,7 @@ struct log_files {
   job_gate sync_gate;
   job_gate allocation_gate;
   std::optional<failure> sync_error;  ///< The error of the first failed sync. Guarded by sync_gate.
-  std::atomic<bool> is_closed = false;  ///< True once the sync journal knows that the log is gone.
+  std::atomic<bool> is_closed = false;  ///< True once the redo log knows that the log is gone.
 
   /// Syncs `target`. After one sync has failed, all later syncs fail too, because the data of a
   /// failed sync may never reach the disk even if a later sync succeeds. Syncs are serialized,
@@ -64,7 +64,7 @@ struct log_files {
     return sync_gate.enter([&] { return sync_unless_failed(target); });
   }
   /// Syncs `target` like sync(), but also after the log was fenced. The next instance of the log
-  /// waits for the checkpoint of the sync journal before the instance uses any file.
+  /// waits for the checkpoint of the redo log before the instance uses any file.
   status sync_for_checkpoint(file& target) {
     return sync_gate.enter_even_if_closed([&] { return sync_unless_failed(target); });
   }

@@ -1,6 +1,6 @@
-#include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segmented_log.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
 
@@ -36,7 +36,7 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
                                                        std::string directory, log_options options) {
   // Fence the jobs of any earlier log instance in this directory.
   auto files = acquire_directory(std::move(storage), std::move(directory));
-  if (auto flushed = flush_journal(*files->storage, options.journal.get(), files->directory);
+  if (auto flushed = flush_redo_log(*files->storage, options.redo.get(), files->directory);
       !flushed)
     return flushed.error();
   if (auto created = make_log_directory(*files->storage, files->directory); !created)

@@ -79,7 +79,7 @@ segmented_log::segmented_log(std::shared_ptr<log_files> files, std::shared_ptr<e
 
 segmented_log::~segmented_log() {
   if (attachment_) attachment_->log.store(nullptr, std::memory_order_release);
-  if (options_.journal) options_.journal->on_log_closed(files_);
+  if (options_.redo) options_.redo->on_log_closed(files_);
 }
 
 status segmented_log::start(recovered_log recovered) {
@@ -320,8 +320,8 @@ void segmented_log::write_next_group() {
   }
   form_group();
   auto job = [job = write_job_] { job->run(); };
-  if (uses_journal()) {
-    options_.journal->submit(write_job_, attachment_->owner, write_done_task_);
+  if (uses_redo()) {
+    options_.redo->submit(write_job_, attachment_->owner, write_done_task_);
   } else if (write_job_->sync || write_job_->previous_segment ||
              write_job_->bytes > inline_write_bytes_max) {
     executor_->run(lane::log, std::move(job), attachment_->owner, write_done_task_);
@@ -346,7 +346,7 @@ bool segmented_log::has_room(std::uint64_t bytes) const {
 /// Switches to the preallocated segment. The next group starts with the segment's header record.
 void segmented_log::roll_segment() {
   if (current_) {
-    if (has_unsynced_data_ || syncing_ || uses_journal())
+    if (has_unsynced_data_ || syncing_ || uses_redo())
       write_job_->previous_segment = current_->handle;
     sealed_bytes_ += segments_.back().bytes;
     segments_.back().filled_at = clock_->now();

@@ -20,8 +20,8 @@
 /// starts the sync (lane::sync), and later groups are written concurrently. The synced records
 /// always form a prefix of the log, because a segment is synced before the next segment is written.
 ///
-/// Without a sync interval, a group may be synced as a copy in the node's sync journal
-/// (sync_journal.hpp) instead of in the segment. A full segment is always synced itself.
+/// Without a sync interval, a group may be synced as a copy in the node's redo log
+/// (redo_log.hpp) instead of in the segment. A full segment is always synced itself.
 ///
 /// Invariants: synced_ <= durable_ <= last_index(). A record counts as synced only after a sync
 /// that began after the record's write returned. After any failed write or sync, the log writes
@@ -106,9 +106,9 @@ class segmented_log final : public change_log {
   void enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch,
                log_index commit = {}, entry_bytes bytes = {});
 
-  /// Returns true if groups go through the sync journal. With a sync interval they do not, because
+  /// Returns true if groups go through the redo log. With a sync interval they do not, because
   /// a synced group must also make the earlier, unsynced groups durable.
-  bool uses_journal() const { return options_.journal && options_.sync_interval == duration{0}; }
+  bool uses_redo() const { return options_.redo && options_.sync_interval == duration{0}; }
   void write_next_group();
   bool fits(std::uint64_t bytes) const;
   void roll_segment();

@@ -12,25 +12,24 @@
 namespace understudy {
 namespace {
 
-constexpr std::uint64_t journal_sector_bytes = 512;
-constexpr std::size_t journaled_write_header_bytes = 32;
+constexpr std::uint64_t redo_sector_bytes = 512;
+constexpr std::size_t redo_write_header_bytes = 32;
 
 /// Returns the distance from the start of a record with this payload to the next record.
-std::uint64_t journal_record_stride(std::uint64_t payload_bytes) {
-  return (log_record_bytes(payload_bytes) + journal_sector_bytes - 1) / journal_sector_bytes *
-         journal_sector_bytes;
+std::uint64_t redo_record_stride(std::uint64_t payload_bytes) {
+  return (log_record_bytes(payload_bytes) + redo_sector_bytes - 1) / redo_sector_bytes *
+         redo_sector_bytes;
 }
 
 /// Adds the writes in the payload of a batch to `writes`. Returns false for a malformed payload.
-bool decode_journal_batch(std::span<const std::byte> payload,
-                          std::vector<journaled_write>& writes) {
-  while (payload.size() >= journaled_write_header_bytes) {
+bool decode_redo_batch(std::span<const std::byte> payload, std::vector<redo_write>& writes) {
+  while (payload.size() >= redo_write_header_bytes) {
     const auto* header = reinterpret_cast<const char*>(payload.data());
     const std::size_t directory_bytes = get_u32(header + 24);
     const std::size_t data_bytes = get_u32(header + 28);
-    payload = payload.subspan(journaled_write_header_bytes);
+    payload = payload.subspan(redo_write_header_bytes);
     if (directory_bytes + data_bytes > payload.size()) return false;
-    writes.push_back({{header + journaled_write_header_bytes, directory_bytes},
+    writes.push_back({{header + redo_write_header_bytes, directory_bytes},
                       {get_u64(header), get_u64(header + 8)},
                       get_u64(header + 16),
                       payload.subspan(directory_bytes, data_bytes)});
@@ -39,9 +38,9 @@ bool decode_journal_batch(std::span<const std::byte> payload,
   return payload.empty();
 }
 
-epoch highest_journal_generation(std::span<const std::byte> bytes, std::uint64_t seed) {
+epoch highest_redo_generation(std::span<const std::byte> bytes, std::uint64_t seed) {
   epoch highest;
-  for (std::size_t offset = 0; offset < bytes.size(); offset += journal_sector_bytes)
+  for (std::size_t offset = 0; offset < bytes.size(); offset += redo_sector_bytes)
     if (const auto header = decode_header(bytes.subspan(offset), seed, offset))
       highest = std::max(highest, header->record.epoch);
   return highest;
@@ -49,11 +48,11 @@ epoch highest_journal_generation(std::span<const std::byte> bytes, std::uint64_t
 
 }  // namespace
 
-std::uint64_t journaled_bytes(std::string_view directory, std::uint64_t data_bytes) {
-  return journaled_write_header_bytes + directory.size() + data_bytes;
+std::uint64_t redo_bytes(std::string_view directory, std::uint64_t data_bytes) {
+  return redo_write_header_bytes + directory.size() + data_bytes;
 }
 
-void add_to_batch(std::string& batch, const journaled_write& write) {
+void add_to_batch(std::string& batch, const redo_write& write) {
   put_u64(batch, write.segment.number);
   put_u64(batch, write.segment.salt);
   put_u64(batch, write.offset);
@@ -63,31 +62,30 @@ void add_to_batch(std::string& batch, const journaled_write& write) {
   batch.append(reinterpret_cast<const char*>(write.data.data()), write.data.size());
 }
 
-result<journal_file> journal_file::create(disk& storage, const segment_name& name,
-                                          std::uint64_t bytes) {
-  auto created = create_segment(storage, journal_directory, name, bytes, preallocation::zeroed);
+result<redo_file> redo_file::create(disk& storage, const segment_name& name, std::uint64_t bytes) {
+  auto created = create_segment(storage, redo_directory, name, bytes, preallocation::zeroed);
   if (!created) return created.error();
-  journal_file made{std::move(*created)};
+  redo_file made{std::move(*created)};
   if (auto cleared = made.clear(); !cleared) return cleared.error();
   return made;
 }
 
-bool journal_file::fits(std::uint64_t batch_bytes) const {
+bool redo_file::fits(std::uint64_t batch_bytes) const {
   return end_ + log_record_bytes(batch_bytes) <= file_.capacity;
 }
 
-status journal_file::append(std::string_view batch) {
+status redo_file::append(std::string_view batch) {
   ensure(fits(batch.size()), end_, batch.size());
   const log_record record{
       record_kind::entry, 0, {generation_}, {}, std::as_bytes(std::span{batch})};
   buffer_.resize(log_record_bytes(batch.size()));
   encode_record(record, {file_.seed, end_, end_}, buffer_.data());
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
-  end_ += journal_record_stride(batch.size());
-  return mutant(bug::journal_not_synced) ? status{done{}} : file_.handle->sync();
+  end_ += redo_record_stride(batch.size());
+  return mutant(bug::redo_not_synced) ? status{done{}} : file_.handle->sync();
 }
 
-status journal_file::clear() {
+status redo_file::clear() {
   std::array<std::byte, segment_header_payload_bytes> payload{};
   segment_header header;
   header.number = file_.name.number;
@@ -95,26 +93,25 @@ status journal_file::clear() {
   std::array<std::byte, segment_header_bytes> bytes{};
   encode_record({record_kind::segment, 0, {++generation_}, {}, payload}, {file_.seed, 0, 0},
                 bytes.data());
-  end_ = journal_sector_bytes;
+  end_ = redo_sector_bytes;
   if (auto written = file_.handle->write_at(0, bytes); !written) return written;
   return file_.handle->sync();
 }
 
-result<journal_content> decode_journal_file(std::span<const std::byte> bytes,
-                                            const segment_name& name) {
+result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const segment_name& name) {
   if (const auto version = peek_format_version(bytes); version && *version > log_format_version)
-    return newer_format_error(path_in(journal_directory, name), "written in log format", *version,
+    return newer_format_error(path_in(redo_directory, name), "written in log format", *version,
                               log_format_version);
   const auto seed = name.seed();
-  const auto generation = highest_journal_generation(bytes, seed);
-  journal_content content;
-  auto expected = journal_sector_bytes;
-  for (auto offset = expected; offset < bytes.size(); offset += journal_sector_bytes) {
+  const auto generation = highest_redo_generation(bytes, seed);
+  redo_content content;
+  auto expected = redo_sector_bytes;
+  for (auto offset = expected; offset < bytes.size(); offset += redo_sector_bytes) {
     const auto batch = decode_record(bytes.subspan(offset), seed, offset);
     if (!batch || batch->record.epoch != generation) continue;
-    if (!decode_journal_batch(batch->record.payload, content.writes) || offset != expected)
+    if (!decode_redo_batch(batch->record.payload, content.writes) || offset != expected)
       content.is_damaged = true;
-    expected = offset + journal_record_stride(batch->length);
+    expected = offset + redo_record_stride(batch->length);
   }
   return content;
 }

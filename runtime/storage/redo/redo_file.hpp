@@ -1,7 +1,7 @@
 #pragma once
-/// The format of a file of the sync journal (sync_journal.hpp). All functions block.
+/// The format of a file of the redo log (redo_log.hpp). All functions block.
 ///
-/// A journal file is named, preallocated and encoded like a log segment (record_format.hpp). Each
+/// A redo file is named, preallocated and encoded like a log segment (record_format.hpp). Each
 /// record starts at a multiple of 512 bytes, so an append never rewrites a sector of an earlier
 /// record. The record at offset 0 holds the format version. Every further record is a *batch* of
 /// writes to log segments. The payload of a batch repeats these fields:
@@ -24,11 +24,11 @@
 
 namespace understudy {
 
-/// The directory of the journal's files in a data directory.
-inline constexpr const char* journal_directory = "_journal";
+/// The directory of the redo log's files in a data directory.
+inline constexpr const char* redo_directory = "_redo";
 
 /// One write to a log segment. The views refer to memory of the creator.
-struct journaled_write {
+struct redo_write {
   std::string_view directory;  ///< The directory of the log.
   segment_name segment;
   std::uint64_t offset = 0;
@@ -36,15 +36,15 @@ struct journaled_write {
 };
 
 /// Returns the bytes that a write of `data_bytes` to the log in `directory` adds to a batch.
-std::uint64_t journaled_bytes(std::string_view directory, std::uint64_t data_bytes);
+std::uint64_t redo_bytes(std::string_view directory, std::uint64_t data_bytes);
 /// Appends `write` to the payload of a batch.
-void add_to_batch(std::string& batch, const journaled_write& write);
+void add_to_batch(std::string& batch, const redo_write& write);
 
-/// Appends batches to one journal file. After any error, the file must not be used again.
-class journal_file {
+/// Appends batches to one redo file. After any error, the file must not be used again.
+class redo_file {
  public:
-  /// Creates an empty file with a capacity of `bytes` in journal_directory, which must exist.
-  static result<journal_file> create(disk& storage, const segment_name& name, std::uint64_t bytes);
+  /// Creates an empty file with a capacity of `bytes` in redo_directory, which must exist.
+  static result<redo_file> create(disk& storage, const segment_name& name, std::uint64_t bytes);
 
   /// Returns true if the remaining space can hold a batch with `batch_bytes` of payload.
   bool fits(std::uint64_t batch_bytes) const;
@@ -54,7 +54,7 @@ class journal_file {
   status clear();
 
  private:
-  explicit journal_file(segment_file file) : file_(std::move(file)) {}
+  explicit redo_file(segment_file file) : file_(std::move(file)) {}
 
   segment_file file_;
   std::uint64_t generation_ = 0;
@@ -62,14 +62,13 @@ class journal_file {
   std::vector<std::byte> buffer_;
 };
 
-/// The batches that a journal file holds.
-struct journal_content {
-  std::vector<journaled_write> writes;  ///< In file order. The writes point into the file's bytes.
-  bool is_damaged = false;              ///< True if a batch before the last batch is unreadable.
+/// The batches that a redo file holds.
+struct redo_content {
+  std::vector<redo_write> writes;  ///< In file order. The writes point into the file's bytes.
+  bool is_damaged = false;         ///< True if a batch before the last batch is unreadable.
 };
 
-/// Decodes the bytes of the journal file `name`. Fails only with `newer_format`.
-result<journal_content> decode_journal_file(std::span<const std::byte> bytes,
-                                            const segment_name& name);
+/// Decodes the bytes of the redo file `name`. Fails only with `newer_format`.
+result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const segment_name& name);
 
 }  // namespace understudy

@@ -12,14 +12,13 @@ namespace understudy {
 namespace {
 
 // Writing more bytes than this a second time costs about as much as a sync.
-constexpr std::uint64_t journaled_write_bytes_max = 64u << 10;
+constexpr std::uint64_t redo_write_bytes_max = 64u << 10;
 // Bounds the time and the memory of a replay.
-constexpr std::uint64_t journal_bytes_max = 64u << 20;
+constexpr std::uint64_t redo_bytes_max = 64u << 20;
 
 }  // namespace
 
-sync_journal::sync_journal(const ports& node_ports, actor_loop* loop,
-                           const journal_options& options)
+redo_log::redo_log(const ports& node_ports, actor_loop* loop, const redo_options& options)
     : disk_(node_ports.disk),
       executor_(node_ports.executor),
       clock_(node_ports.clock),
@@ -31,7 +30,7 @@ sync_journal::sync_journal(const ports& node_ports, actor_loop* loop,
 
 // -- Writing
 
-void sync_journal::submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done) {
+void redo_log::submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done) {
   const std::lock_guard lock{batch_mutex_};
   if (const auto open = open_batch_.lock())
     return open->push_back({std::move(job), std::move(owner), std::move(on_done)});
@@ -44,7 +43,7 @@ void sync_journal::submit(std::shared_ptr<write_job> job, caf::actor owner, task
       std::move(owner), std::move(on_done));
 }
 
-void sync_journal::run_batch(write_batch& batch) {
+void redo_log::run_batch(write_batch& batch) {
   {
     const std::lock_guard lock{batch_mutex_};
     open_batch_.reset();
@@ -53,13 +52,13 @@ void sync_journal::run_batch(write_batch& batch) {
     write_together(batch);
   } catch (const std::bad_alloc&) {
     for (const auto& write : batch)
-      write.job->outcome = failure{errc::io_failed, "out of memory for the sync journal"};
+      write.job->outcome = failure{errc::io_failed, "out of memory for the redo log"};
   }
   batch.erase(batch.begin());
   if (!batch.empty()) notify_owners(std::move(batch));
 }
 
-void sync_journal::write_together(const write_batch& batch) {
+void redo_log::write_together(const write_batch& batch) {
   const std::lock_guard lock{write_mutex_};
   std::vector<write_job*> shared;
   std::uint64_t batch_bytes = 0;
@@ -69,8 +68,8 @@ void sync_journal::write_together(const write_batch& batch) {
   };
   for (const auto& write : batch) {
     auto& job = *write.job;
-    const auto bytes = journaled_bytes(job.files->directory, job.bytes);
-    if (batch.size() == 1 || job.bytes > journaled_write_bytes_max ||
+    const auto bytes = redo_bytes(job.files->directory, job.bytes);
+    if (batch.size() == 1 || job.bytes > redo_write_bytes_max ||
         batch_bytes + bytes > file_bytes_ / 2 || job.files->is_closed) {
       write_alone(job);
     } else {
@@ -87,7 +86,7 @@ void sync_journal::write_together(const write_batch& batch) {
 
 /// Returns the file for the next batch, or null if no file has space. Starts the checkpoint of a
 /// file that is full.
-sync_journal::half* sync_journal::select_half(std::uint64_t batch_bytes) {
+redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
   if (phase_ != phase::appending) return nullptr;
   for (std::size_t tried = 0; tried < halves_.size(); ++tried) {
     auto& current = halves_[current_half_];
@@ -100,7 +99,7 @@ sync_journal::half* sync_journal::select_half(std::uint64_t batch_bytes) {
 }
 
 /// Performs `jobs` without syncing their segments, and makes the writes durable in `target`.
-void sync_journal::append(half& target, const std::vector<write_job*>& jobs) {
+void redo_log::append(half& target, const std::vector<write_job*>& jobs) {
   payload_.clear();
   for (auto* job : jobs) {
     const auto data = job->run_without_sync();
@@ -116,9 +115,9 @@ void sync_journal::append(half& target, const std::vector<write_job*>& jobs) {
   for (auto* job : jobs) job->outcome = appended;
 }
 
-/// Closes the journal's handles of a full segment that `job` has synced. The handles would keep
+/// Closes the redo log's handles of a full segment that `job` has synced. The handles would keep
 /// the segment's disk space in use after compaction.
-void sync_journal::forget_previous_segment(const write_job& job) {
+void redo_log::forget_previous_segment(const write_job& job) {
   if (!job.previous_segment || !job.outcome) return;
   for (auto& each : halves_)
     if (const auto log = each.logs.find(job.files->directory); log != each.logs.end())
@@ -127,7 +126,7 @@ void sync_journal::forget_previous_segment(const write_job& job) {
 
 /// Wakes the event loop once for all owners. The owners then run in the same iteration of the loop,
 /// and their frames to one peer leave with one system call.
-void sync_journal::notify_owners(write_batch finished) const {
+void redo_log::notify_owners(write_batch finished) const {
   for (auto& write : finished) write.job.reset();
   auto notify = [time = clock_, writes = std::move(finished)] {
     for (const auto& write : writes) time->after(duration{0}, write.owner, write.on_done);
@@ -138,20 +137,20 @@ void sync_journal::notify_owners(write_batch finished) const {
 
 // -- Creating the files
 
-void sync_journal::count_saved_syncs(std::uint64_t count) {
+void redo_log::count_saved_syncs(std::uint64_t count) {
   if (phase_ != phase::without_files || (saved_syncs_ += count) < saved_syncs_min_) return;
   phase_ = phase::creating_files;
   saved_syncs_ = 0;
   executor_->run(lane::sync, [self = shared_from_this()] { self->create_files(); }, {}, {});
 }
 
-void sync_journal::create_files() {
+void redo_log::create_files() {
   const std::lock_guard maintenance{maintenance_mutex_};
   if (phase_ != phase::creating_files) return;
   auto created = create_halves();
-  // Free the space of an incomplete journal. If the removal fails, the next start removes the
+  // Free the space of an incomplete redo log. If the removal fails, the next start removes the
   // files.
-  if (!created) (void)replay_journal_files(*disk_);
+  if (!created) (void)replay_redo_files(*disk_);
   const std::lock_guard lock{write_mutex_};
   if (phase_ != phase::creating_files) return;
   phase_ = created ? phase::appending : phase::without_files;
@@ -160,14 +159,14 @@ void sync_journal::create_files() {
     return;
   }
   saved_syncs_min_ *= 2;  // Each attempt may briefly take the remaining space of a full disk.
-  events_->write(severity::warning, "sync_journal_not_created", {{"reason", created.error().text}});
+  events_->write(severity::warning, "redo_log_not_created", {{"reason", created.error().text}});
 }
 
-result<std::vector<sync_journal::half>> sync_journal::create_halves() const {
-  if (auto made = make_log_directory(*disk_, journal_directory); !made) return made.error();
+result<std::vector<redo_log::half>> redo_log::create_halves() const {
+  if (auto made = make_log_directory(*disk_, redo_directory); !made) return made.error();
   std::vector<half> halves;
   for (std::uint64_t number = 1; number <= 2; ++number) {
-    auto created = journal_file::create(*disk_, {number, random_->next()}, file_bytes_);
+    auto created = redo_file::create(*disk_, {number, random_->next()}, file_bytes_);
     if (!created) return created.error();
     halves.push_back({std::move(*created)});
   }
@@ -176,13 +175,13 @@ result<std::vector<sync_journal::half>> sync_journal::create_halves() const {
 
 // -- Checkpoints and replay
 
-status sync_journal::flush(const std::string& directory) {
+status redo_log::flush(const std::string& directory) {
   if (holds_writes_of(directory) && !mutant(bug::log_cut_without_checkpoint))
     checkpoint_log(directory);
   return phase_ == phase::needs_replay ? replay() : done{};
 }
 
-void sync_journal::on_log_closed(const std::shared_ptr<log_files>& files) {
+void redo_log::on_log_closed(const std::shared_ptr<log_files>& files) {
   files->is_closed = true;
   if (phase_ != phase::appending) return;
   executor_->run(lane::sync,
@@ -192,19 +191,19 @@ void sync_journal::on_log_closed(const std::shared_ptr<log_files>& files) {
                  {}, {});
 }
 
-void sync_journal::abandon_files() {
+void redo_log::abandon_files() {
   const std::lock_guard lock{write_mutex_};
   phase_ = phase::needs_replay;
 }
 
-bool sync_journal::holds_writes_of(const std::string& directory) const {
+bool redo_log::holds_writes_of(const std::string& directory) const {
   const std::lock_guard lock{write_mutex_};
   return std::ranges::any_of(halves_,
                              [&](const half& each) { return each.logs.contains(directory); });
 }
 
 /// Empties the files that hold writes of the log in `directory`.
-void sync_journal::checkpoint_log(const std::string& directory) {
+void redo_log::checkpoint_log(const std::string& directory) {
   {
     const std::lock_guard lock{write_mutex_};
     for (auto& each : halves_)
@@ -214,7 +213,7 @@ void sync_journal::checkpoint_log(const std::string& directory) {
 }
 
 /// Empties the files that await a checkpoint. Batches are written concurrently to the other file.
-void sync_journal::checkpoint() {
+void redo_log::checkpoint() {
   const std::lock_guard maintenance{maintenance_mutex_};
   for (auto& each : halves_) {
     std::unique_lock lock{write_mutex_};
@@ -223,7 +222,7 @@ void sync_journal::checkpoint() {
     lock.unlock();
     status step = done{};
     for (const auto& [directory, log] : logs)
-      if (step && log.unsynced_segment && !mutant(bug::journal_freed_before_checkpoint))
+      if (step && log.unsynced_segment && !mutant(bug::redo_freed_before_checkpoint))
         step = log.files->sync_for_checkpoint(*log.unsynced_segment);
     if (step) step = each.file.clear();
     lock.lock();
@@ -234,35 +233,35 @@ void sync_journal::checkpoint() {
 }
 
 /// Stops using the files until a replay. The caller holds write_mutex_.
-void sync_journal::fail(const failure& reason) {
+void redo_log::fail(const failure& reason) {
   phase_ = phase::needs_replay;
-  events_->write(severity::warning, "sync_journal_failed", {{"reason", reason.text}});
+  events_->write(severity::warning, "redo_log_failed", {{"reason", reason.text}});
 }
 
-status sync_journal::replay() {
+status redo_log::replay() {
   const std::lock_guard maintenance{maintenance_mutex_};
   const std::lock_guard lock{write_mutex_};
   if (phase_ != phase::needs_replay) return done{};
   halves_.clear();
-  const auto health = replay_journal_files(*disk_);
+  const auto health = replay_redo_files(*disk_);
   if (!health) return health.error();
   phase_ = phase::without_files;
-  if (*health == journal_health::damaged)
+  if (*health == redo_health::damaged)
     events_->write(severity::event,
-                   "the sync journal is damaged, so the change logs may lack acknowledged writes: "
+                   "the redo log is damaged, so the change logs may lack acknowledged writes: "
                    "each replica treats its files as a copy, and catches up from the other nodes");
   return done{};
 }
 
-std::shared_ptr<sync_journal> make_sync_journal(const node_context& node,
-                                                std::uint64_t segment_bytes) {
-  const journal_options options{.bytes = std::min(segment_bytes, journal_bytes_max)};
-  return std::make_shared<sync_journal>(node.ports, node.loop, options);
+std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, actor_loop* loop,
+                                        std::uint64_t segment_bytes) {
+  const redo_options options{.bytes = std::min(segment_bytes, redo_bytes_max)};
+  return std::make_shared<redo_log>(node_ports, loop, options);
 }
 
-status flush_journal(disk& storage, sync_journal* journal, const std::string& directory) {
-  if (journal != nullptr) return journal->flush(directory);
-  const auto health = replay_journal_files(storage);
+status flush_redo_log(disk& storage, redo_log* redo, const std::string& directory) {
+  if (redo != nullptr) return redo->flush(directory);
+  const auto health = replay_redo_files(storage);
   return health ? status{done{}} : health.error();
 }
 

@@ -3,27 +3,28 @@
 /// durable.
 ///
 /// A job on lane::log takes all waiting writes. The job performs each write in the write's segment
-/// without a sync, appends a copy of the writes to the journal, and syncs only the journal. A write
-/// that waits alone, or a large write, syncs its own segment instead. Logs read only their
-/// segments. The journal is read only by replay (journal_replay.hpp).
+/// without a sync, appends a copy of the writes to the redo log, and syncs only the redo log. A
+/// write that waits alone, or a large write, syncs its own segment instead. Logs read only their
+/// segments. The redo log is read only by replay (redo_replay.hpp).
 ///
-/// The journal consists of two files. When one file is full, appends continue in the other file,
+/// The redo log consists of two files. When one file is full, appends continue in the other file,
 /// and a *checkpoint* on lane::sync syncs the segments that the full file refers to and empties the
 /// file. A checkpoint also follows the closing of a log, and precedes the opening of a log. The
 /// files are created on demand. While no file has space, every write syncs its own segment.
 ///
 /// Invariants:
-/// - Every write that was reported as durable is in a synced segment or in the synced journal.
-/// - The journal holds no write of a log while the log is opened. Opening may cut the log's tail,
+/// - Every write that was reported as durable is in a synced segment or in the synced redo log.
+/// - The redo log holds no write of a log while the log is opened. Opening may cut the log's tail,
 ///   and replay would put the old bytes over the records that the log writes there next.
-/// - After a failed write or sync of the journal, or a failed checkpoint, the files are neither
+/// - After a failed write or sync of the redo log, or a failed checkpoint, the files are neither
 ///   appended to nor emptied. The next opening of a log replays and deletes the files.
 ///
-/// All public functions are thread-safe. The design follows the journal of Apache BookKeeper.
+/// All public functions are thread-safe. The design follows the redo log of Apache BookKeeper.
 
-#include "runtime/node/context.hpp"
-#include "runtime/storage/redo/redo_file.hpp"
+#include "runtime/caf/systems.hpp"
+#include "runtime/ports/ports.hpp"
 #include "runtime/storage/log/log_jobs.hpp"
+#include "runtime/storage/redo/redo_file.hpp"
 
 #include <atomic>
 #include <map>
@@ -31,30 +32,30 @@
 
 namespace understudy {
 
-struct journal_options {
+struct redo_options {
   std::uint64_t bytes = 16u << 20;  ///< The size of both files together. At least 4 KiB.
   /// The files are created once they could have saved this many syncs. A node whose logs rarely
-  /// write at the same time thus has no journal.
+  /// write at the same time thus has no redo log.
   std::uint64_t saved_syncs_min = 64;
 };
 
-class sync_journal : public std::enable_shared_from_this<sync_journal> {
+class redo_log : public std::enable_shared_from_this<redo_log> {
  public:
-  /// Creates the journal object of a node. Does not access the disk. `loop` is the event loop of
+  /// Creates the redo log object of a node. Does not access the disk. `loop` is the event loop of
   /// the logs' owners, and may be null.
-  sync_journal(const ports& node_ports, actor_loop* loop, const journal_options& options);
+  redo_log(const ports& node_ports, actor_loop* loop, const redo_options& options);
 
   /// Performs and syncs `job` on lane::log, and then runs `on_done` in the context of `owner`. The
   /// job has finished before any job starts that is added to lane::log later.
   void submit(std::shared_ptr<write_job> job, caf::actor owner, task on_done);
-  /// Moves the journaled writes of the log in `directory` durably into the log's segments. The
-  /// first call replays the journal that the previous process left. Blocks. Fails with
+  /// Moves the logged writes of the log in `directory` durably into the log's segments. The
+  /// first call replays the redo log that the previous process left. Blocks. Fails with
   /// `newer_format` or a disk error.
   status flush(const std::string& directory);
-  /// Starts a checkpoint for a log that was closed, and journals no further write of the log.
+  /// Starts a checkpoint for a log that was closed, and redo logs no further write of the log.
   void on_log_closed(const std::shared_ptr<log_files>& files);
-  /// Stops using the journal's open files, because the data directory was deleted or replaced. The
-  /// next flush() replays the journal that the data directory holds by then.
+  /// Stops using the redo log's open files, because the data directory was deleted or replaced. The
+  /// next flush() replays the redo log that the data directory holds by then.
   void abandon_files();
 
  private:
@@ -67,14 +68,14 @@ class sync_journal : public std::enable_shared_from_this<sync_journal> {
   };
   using write_batch = std::vector<waiting_write>;
 
-  struct journaled_log {
+  struct log_with_redo {
     std::shared_ptr<log_files> files;
     std::shared_ptr<file> unsynced_segment;  ///< Null if the log has synced the segment itself.
   };
   /// One of the two files, with the logs that have writes in the file.
   struct half {
-    journal_file file;
-    std::map<std::string, journaled_log> logs = {};  ///< By directory.
+    redo_file file;
+    std::map<std::string, log_with_redo> logs = {};  ///< By directory.
     bool awaits_checkpoint = false;
   };
 
@@ -121,13 +122,13 @@ class sync_journal : public std::enable_shared_from_this<sync_journal> {
   std::string payload_;  ///< The buffer for the payload of a batch.
 };
 
-/// Returns the journal for `node`, whose files take `segment_bytes` together, but at most 64 MiB.
-std::shared_ptr<sync_journal> make_sync_journal(const node_context& node,
-                                                std::uint64_t segment_bytes);
+/// Returns the redo log of a node. Its files take `segment_bytes` together, but at most 64 MiB.
+std::shared_ptr<redo_log> make_redo_log(const ports& node_ports, actor_loop* loop,
+                                        std::uint64_t segment_bytes);
 
 /// Makes the segments of the log in `directory` complete. Call this function before reading,
-/// renaming or repairing the segments. If `journal` is null, the caller must be the only user of
-/// the data directory, and the function replays and deletes the directory's journal. Blocks.
-status flush_journal(disk& storage, sync_journal* journal, const std::string& directory);
+/// renaming or repairing the segments. If `redo` is null, the caller must be the only user of
+/// the data directory, and the function replays and deletes the directory's redo log. Blocks.
+status flush_redo_log(disk& storage, redo_log* redo, const std::string& directory);
 
 }  // namespace understudy

@@ -1,9 +1,9 @@
 #include "runtime/storage/redo/redo_replay.hpp"
 
 #include "runtime/mutants.hpp"
-#include "runtime/storage/redo/redo_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/redo/redo_file.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,9 +13,9 @@
 namespace understudy {
 namespace {
 
-/// Reads a journal file twice, because a transient read error in the last batch would look like a
+/// Reads a redo file twice, because a transient read error in the last batch would look like a
 /// torn write.
-result<file_bytes> read_journal_file(disk& storage, const std::string& path) {
+result<file_bytes> read_redo_file(disk& storage, const std::string& path) {
   auto first = read_segment(storage, path);
   if (!first) return first;
   auto second = read_segment(storage, path);
@@ -27,9 +27,9 @@ result<file_bytes> read_journal_file(disk& storage, const std::string& path) {
   return first;
 }
 
-std::string replay_target_of(disk& storage, const journaled_write& write) {
+std::string replay_target_of(disk& storage, const redo_write& write) {
   const std::string directory{write.directory};
-  if (mutant(bug::journal_replayed_into_other_segment))
+  if (mutant(bug::redo_replayed_into_other_segment))
     if (const auto names = list_segments(storage, directory))
       for (const auto& name : *names)
         if (name.number == write.segment.number) return path_in(directory, name);
@@ -37,9 +37,9 @@ std::string replay_target_of(disk& storage, const journaled_write& write) {
 }
 
 /// Repeats `writes`, and syncs the segments that the writes have changed.
-status repeat_writes(disk& storage, const std::vector<journaled_write>& writes) {
-  if (mutant(bug::journal_not_replayed)) return done{};
-  std::map<std::string, std::vector<const journaled_write*>> by_segment;
+status repeat_writes(disk& storage, const std::vector<redo_write>& writes) {
+  if (mutant(bug::redo_not_replayed)) return done{};
+  std::map<std::string, std::vector<const redo_write*>> by_segment;
   for (const auto& write : writes) by_segment[replay_target_of(storage, write)].push_back(&write);
   for (const auto& [path, of_segment] : by_segment) {
     auto opened = storage.open(path, open_mode::read_write);
@@ -65,44 +65,44 @@ status mark_logs_as_copies(disk& storage, const std::string& directory) {
   const auto is_segment = [](const auto& name) { return segment_name::parse(name).has_value(); };
   if (std::ranges::any_of(*names, is_segment)) return mark_log_as_copy(storage, directory);
   for (const auto& name : *names) {
-    if (name == journal_directory || name == "lost+found") continue;
+    if (name == redo_directory || name == "lost+found") continue;
     auto marked = mark_logs_as_copies(storage, directory.empty() ? name : directory + "/" + name);
     if (!marked) return marked;
   }
   return done{};
 }
 
-/// Deletes journal files durably. Syncs the directory even without files to delete, because a
+/// Deletes redo files durably. Syncs the directory even without files to delete, because a
 /// killed process may have left a deletion that is not durable yet.
-status remove_journal_files(disk& storage, const std::vector<std::string>& paths) {
+status remove_redo_files(disk& storage, const std::vector<std::string>& paths) {
   for (const auto& path : paths)
     if (auto removed = storage.remove(path); !removed) return removed;
-  auto synced = storage.sync_directory(journal_directory);
+  auto synced = storage.sync_directory(redo_directory);
   return !synced && synced.error().code == errc::not_found ? status{done{}} : synced;
 }
 
 }  // namespace
 
-result<journal_health> replay_journal_files(disk& storage) {
-  const auto names = list_segments(storage, journal_directory);
+result<redo_health> replay_redo_files(disk& storage) {
+  const auto names = list_segments(storage, redo_directory);
   if (!names) return names.error();
   std::vector<std::string> intact;
   std::vector<std::string> damaged;
   for (const auto& name : *names) {
-    const auto path = path_in(journal_directory, name);
-    auto bytes = read_journal_file(storage, path);
+    const auto path = path_in(redo_directory, name);
+    auto bytes = read_redo_file(storage, path);
     if (!bytes) return bytes.error();
-    auto content = decode_journal_file(bytes->view(), name);
+    auto content = decode_redo_file(bytes->view(), name);
     if (!content) return content.error();
     if (auto repeated = repeat_writes(storage, content->writes); !repeated) return repeated.error();
     (content->is_damaged ? damaged : intact).push_back(path);
   }
-  if (auto removed = remove_journal_files(storage, intact); !removed) return removed.error();
-  if (damaged.empty()) return journal_health::intact;
+  if (auto removed = remove_redo_files(storage, intact); !removed) return removed.error();
+  if (damaged.empty()) return redo_health::intact;
   // The damaged files are deleted last, so that a crash cannot leave a log without the mark.
   if (auto marked = mark_logs_as_copies(storage, ""); !marked) return marked.error();
-  if (auto removed = remove_journal_files(storage, damaged); !removed) return removed.error();
-  return journal_health::damaged;
+  if (auto removed = remove_redo_files(storage, damaged); !removed) return removed.error();
+  return redo_health::damaged;
 }
 
 }  // namespace understudy

@@ -7,8 +7,8 @@
 /// which does not block, and RocksDB's background threads complete the flush. A read that misses
 /// the block cache reads from disk on the caller's thread.
 
-#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/rocks/database.hpp"
+#include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <rocksdb/write_batch.h>

@@ -2,9 +2,9 @@
 // `simulated_cluster`, whose invariants forbid the loss of committed entries.
 #include <understudy/testing.hpp>
 
-#include "actors/status/admin_actor.hpp"
 #include "actors/cluster/forced_recovery.hpp"
 #include "actors/node/program.hpp"
+#include "actors/status/admin_actor.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "tests/support/record_counter.hpp"
 

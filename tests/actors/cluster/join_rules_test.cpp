@@ -1,11 +1,11 @@
 // Tests the pure parts of a join: the controller's rules, the directory of peers, and the
 // configuration that a node receives.
+#include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/join_rules.hpp"
 #include "actors/cluster/users_rules.hpp"
-#include "actors/cluster/configured_view.hpp"
 #include "messages/text.hpp"
-#include "runtime/cluster/view_codec.hpp"
 #include "runtime/cluster/received_config.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/net/links/peer_directory.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/users/user_table.hpp"

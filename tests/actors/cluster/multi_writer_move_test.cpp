@@ -3,10 +3,10 @@
 #include <understudy/simulated_cluster.hpp>
 #include <understudy/testing.hpp>
 
-#include "actors/multi_writer/moves/move_rules.hpp"
 #include "actors/cluster/move_steps.hpp"
-#include "actors/partitions/partition_manager.hpp"
+#include "actors/multi_writer/moves/move_rules.hpp"
 #include "actors/node/program.hpp"
+#include "actors/partitions/partition_manager.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
 #include "tests/support/record_counter.hpp"
 

@@ -1,10 +1,10 @@
 // Tests the moves of leader-follower replicas: the pure rules, and simulated clusters under load.
 #include <understudy/testing.hpp>
 
-#include "actors/leader_follower/election/leader_balancer.hpp"
-#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/cluster/manual_join.hpp"
 #include "actors/cluster/move_steps.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/checkers/linearizability.hpp"
@@ -20,6 +20,7 @@ namespace understudy::raft_moves_test {
 namespace {
 
 using namespace std::chrono_literals;
+using namespace raft;
 using action = raft_move_step::action;
 using names = std::vector<std::string>;
 
@@ -36,12 +37,12 @@ std::vector<node_id> ids(std::string_view letters) {
 // -- The pure rules
 
 /// Returns a configuration at index 10. Each letter names one member.
-group_configuration config(std::uint64_t version, std::string_view voters,
+raft::group_configuration config(std::uint64_t version, std::string_view voters,
                            std::string_view learners = "", std::string_view witnesses = "") {
-  std::vector<group_member> members;
-  for (const auto& [letters, kind] : {std::pair{voters, member_kind::voter},
-                                      {learners, member_kind::learner},
-                                      {witnesses, member_kind::witness}})
+  std::vector<raft::group_member> members;
+  for (const auto& [letters, kind] : {std::pair{voters, raft::member_kind::voter},
+                                      {learners, raft::member_kind::learner},
+                                      {witnesses, raft::member_kind::witness}})
     for (const auto each : letters) members.push_back({id(each), std::string{each}, "", kind});
   return {{10}, members, version};
 }
@@ -55,7 +56,7 @@ assignment cancelled(const assignment& moving) {
   return *metadata::cancel_move(group_kind::raft, moving, moving.version + 1);
 }
 
-raft_move_step next_step(const assignment& target, const group_configuration& latest,
+raft_move_step next_step(const assignment& target, const raft::group_configuration& latest,
                          char leader = 'b', log_index commit = {10}) {
   return rules::next_move_step(target, latest, {id(leader), commit});
 }
@@ -114,7 +115,7 @@ TEST(RaftMoveRules, TellAMoveFromAnOperatorsRemoval) {
 TEST(RaftMoveRules, KeepTheAssignmentVersionInASnapshot) {
   std::string bytes;
   config(first_view_version(1), "abc").save(bytes);
-  group_configuration loaded;
+  raft::group_configuration loaded;
   ASSERT_TRUE(loaded.load(bytes));
   EXPECT_EQ(loaded.assignment_version(), first_view_version(1));
 }

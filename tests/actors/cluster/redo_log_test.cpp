@@ -1,4 +1,4 @@
-// Tests the sync journal in whole nodes, with every pattern that has change logs.
+// Tests the redo log in whole nodes, with every pattern that has change logs.
 #include <understudy/simulated_cluster.hpp>
 
 #include "runtime/storage/redo/redo_file.hpp"
@@ -11,7 +11,7 @@
 namespace understudy {
 namespace {
 
-class JournaledCluster : public testing::TestWithParam<replication_pattern> {
+class ClusterWithRedoLogs : public testing::TestWithParam<replication_pattern> {
  protected:
   static constexpr int counter_count = 24;
 
@@ -34,14 +34,14 @@ class JournaledCluster : public testing::TestWithParam<replication_pattern> {
     for (auto& call : calls) ASSERT_TRUE(call.wait().done()) << call.error_message();
     ++acknowledged_;
   }
-  bool all_nodes_have_a_journal() {
+  bool all_nodes_have_a_redo() {
     return std::ranges::all_of(cluster_.nodes(), [this](const std::string& name) {
-      return cluster_.node(name).disk().list(journal_directory).size() == 2;
+      return cluster_.node(name).disk().list(redo_directory).size() == 2;
     });
   }
-  void write_through_the_journals() {
-    for (int i = 0; i < 200 && !all_nodes_have_a_journal(); ++i) increment_all();
-    ASSERT_TRUE(all_nodes_have_a_journal());
+  void write_through_the_redo_logs() {
+    for (int i = 0; i < 200 && !all_nodes_have_a_redo(); ++i) increment_all();
+    ASSERT_TRUE(all_nodes_have_a_redo());
     for (int i = 0; i < 10; ++i) increment_all();
   }
   void expect_acknowledged_totals() {
@@ -57,9 +57,9 @@ class JournaledCluster : public testing::TestWithParam<replication_pattern> {
   std::int64_t acknowledged_ = 0;
 };
 
-TEST_P(JournaledCluster, KeepsAcknowledgedWritesWhenAllNodesLosePower) {
+TEST_P(ClusterWithRedoLogs, KeepsAcknowledgedWritesWhenAllNodesLosePower) {
   for (int outage = 0; outage < 2; ++outage) {
-    write_through_the_journals();
+    write_through_the_redo_logs();
     for (const auto& name : cluster_.nodes()) cluster_.node(name).crash();
     for (const auto& name : cluster_.nodes()) cluster_.node(name).start();
     cluster_.advance(std::chrono::seconds{2});
@@ -67,15 +67,15 @@ TEST_P(JournaledCluster, KeepsAcknowledgedWritesWhenAllNodesLosePower) {
   }
 }
 
-TEST_P(JournaledCluster, NeedsNoJournalAfterAnOrderlyStop) {
-  write_through_the_journals();
+TEST_P(ClusterWithRedoLogs, NeedsNoRedoLogAfterAnOrderlyStop) {
+  write_through_the_redo_logs();
   for (const auto& name : cluster_.nodes()) cluster_.node(name).request_stop();
   cluster_.advance(std::chrono::seconds{20});
   for (const auto& name : cluster_.nodes()) {
     auto& disk = cluster_.node(name).disk();
-    for (const auto& file : disk.list(journal_directory))
-      ASSERT_TRUE(disk.remove(std::string{journal_directory} + "/" + file));
-    disk.sync_directory(journal_directory);
+    for (const auto& file : disk.list(redo_directory))
+      ASSERT_TRUE(disk.remove(std::string{redo_directory} + "/" + file));
+    disk.sync_directory(redo_directory);
     disk.lose_unsynced();
     cluster_.node(name).start();
   }
@@ -83,7 +83,7 @@ TEST_P(JournaledCluster, NeedsNoJournalAfterAnOrderlyStop) {
   expect_acknowledged_totals();
 }
 
-INSTANTIATE_TEST_SUITE_P(Patterns, JournaledCluster,
+INSTANTIATE_TEST_SUITE_P(Patterns, ClusterWithRedoLogs,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,
                                          replication_pattern::leaderless));

@@ -3,9 +3,9 @@
 
 #include <understudy/testing.hpp>
 
-#include "actors/status/admin_actor.hpp"
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/partitions/replica_directory.hpp"
+#include "actors/status/admin_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "tests/actors/entity/courier_cluster.hpp"
 #include "tests/support/record_counter.hpp"

@@ -1,4 +1,4 @@
-// Unit tests for `health_view`, which combines the health check results of several DNS nodes by
+// Unit tests for `health_table`, which combines the health check results of several DNS nodes by
 // majority vote.
 #include "actors/dns/health_table.hpp"
 
@@ -12,8 +12,8 @@ constexpr auto up = check_state::up;
 constexpr auto down = check_state::down;
 constexpr auto unknown = check_state::unknown;
 
-struct HealthView : testing::Test {
-  health_view view{1, 400ms};
+struct HealthTable : testing::Test {
+  health_table view{1, 400ms};
   time_point now{1h};
   const node_id b{2};
   const node_id c{3};
@@ -24,7 +24,7 @@ struct HealthView : testing::Test {
   }
 };
 
-TEST_F(HealthView, UsesLocalResultWithoutPeers) {
+TEST_F(HealthTable, UsesLocalResultWithoutPeers) {
   EXPECT_TRUE(is_healthy());  // A target without votes counts as healthy.
   EXPECT_FALSE(view.count_votes().front().has_votes());
   view.set_local(0, down);
@@ -33,7 +33,7 @@ TEST_F(HealthView, UsesLocalResultWithoutPeers) {
   EXPECT_TRUE(is_healthy());
 }
 
-TEST_F(HealthView, FollowsMajority) {
+TEST_F(HealthTable, FollowsMajority) {
   view.set_local(0, down);  // This node's health checker is broken.
   receive_vote(b, up);
   receive_vote(c, up);
@@ -42,7 +42,7 @@ TEST_F(HealthView, FollowsMajority) {
   EXPECT_FALSE(is_healthy());
 }
 
-TEST_F(HealthView, TreatsTieAsHealthy) {
+TEST_F(HealthTable, TreatsTieAsHealthy) {
   view.set_local(0, down);
   receive_vote(b, up);
   EXPECT_TRUE(is_healthy());
@@ -51,14 +51,14 @@ TEST_F(HealthView, TreatsTieAsHealthy) {
   EXPECT_TRUE(is_healthy());
 }
 
-TEST_F(HealthView, IgnoresUnknownVotes) {
+TEST_F(HealthTable, IgnoresUnknownVotes) {
   receive_vote(b, down);
   EXPECT_FALSE(is_healthy());
   receive_vote(c, unknown);
   EXPECT_FALSE(is_healthy());
 }
 
-TEST_F(HealthView, ExpiresVotesOfUnreachablePeers) {
+TEST_F(HealthTable, ExpiresVotesOfUnreachablePeers) {
   view.set_local(0, down);
   receive_vote(b, up);
   now += 399ms;
@@ -68,7 +68,7 @@ TEST_F(HealthView, ExpiresVotesOfUnreachablePeers) {
   EXPECT_FALSE(is_healthy());
 }
 
-TEST_F(HealthView, IgnoresStaleAndDuplicateReports) {
+TEST_F(HealthTable, IgnoresStaleAndDuplicateReports) {
   EXPECT_TRUE(view.merge(b, {1, 5}, {down}, now));
   EXPECT_FALSE(view.merge(b, {1, 5}, {up}, now));
   EXPECT_FALSE(view.merge(b, {1, 4}, {up}, now));
@@ -82,7 +82,7 @@ TEST_F(HealthView, IgnoresStaleAndDuplicateReports) {
   EXPECT_TRUE(is_healthy());
 }
 
-TEST_F(HealthView, AcceptsReportWithDifferentTargetCount) {
+TEST_F(HealthTable, AcceptsReportWithDifferentTargetCount) {
   EXPECT_TRUE(view.merge(b, {1, 1}, {}, now));
   EXPECT_TRUE(view.merge(c, {1, 1}, {down, down, down}, now));
   EXPECT_FALSE(is_healthy());

@@ -3,11 +3,11 @@
 /// replies each test scripts.
 
 #include "actors/client/gateway.hpp"
-#include "actors/status/admin_actor.hpp"
 #include "actors/http/admin_api.hpp"
+#include "actors/status/admin_actor.hpp"
+#include "runtime/net/http/http_client.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_random.hpp"
-#include "runtime/net/http/http_client.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>

@@ -9,6 +9,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 inline service append_service() {
   service s{"lists"};
   auto copy = [](Register::Reader from, Register::Builder to) { to.setItems(from.getItems()); };

@@ -8,7 +8,7 @@
 #include <algorithm>
 #include <map>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 namespace {
 
 std::vector<node_id> nodes(std::size_t count) {
@@ -121,4 +121,4 @@ TEST(Outranked, RequiresLiveNodeWithHigherPriority) {
 }
 
 }  // namespace
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

@@ -12,6 +12,8 @@
 #include "messages/leader_follower.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 caf::behavior listen_to_role(caf::event_based_actor*, const std::shared_ptr<role_ended>& ended) {

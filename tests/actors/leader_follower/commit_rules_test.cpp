@@ -5,7 +5,7 @@
 
 #include <vector>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 pending_reply make_reply(acknowledgement when, std::uint64_t index, std::uint64_t round = 0) {
@@ -64,4 +64,4 @@ TEST(ReplyRelease, CommittedReplyDoesNotWaitForLaterCommits) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

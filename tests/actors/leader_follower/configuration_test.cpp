@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 using namespace std::chrono_literals;
@@ -413,4 +413,4 @@ TEST(ConfChange, EnforcesLimitsOnNameAndMemberCount) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

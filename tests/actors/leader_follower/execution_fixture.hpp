@@ -11,7 +11,7 @@
 
 #include "tests/actors/leader_follower/test_schema.capnp.h"
 
-namespace understudy {
+namespace understudy::raft {
 
 class fixed_clock final : public clock {
  public:
@@ -172,4 +172,4 @@ class Execution : public ::testing::Test {
   std::optional<request_batch> batch;
 };
 
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 TEST_F(Execution, SeesItsOwnUncommittedWrites) {
@@ -360,4 +360,4 @@ TEST_F(Execution, RequestViewReflectsUncommittedClearsAndCounts) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -9,6 +9,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 class fake_log : public change_log {
  public:
   fake_log() = default;

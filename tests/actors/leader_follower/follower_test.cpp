@@ -13,6 +13,8 @@
 #include "messages/request.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 /// A log whose entries and votes become durable only when the test calls make_durable().

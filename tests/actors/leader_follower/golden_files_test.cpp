@@ -4,13 +4,13 @@
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "actors/replica/partition_files.hpp"
+#include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/segment_files.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
-#include "tests/support/temporary_directory.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <gtest/gtest.h>
 
@@ -20,6 +20,8 @@
 #include <span>
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 class no_lines final : public log_sink {

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 using namespace std::chrono_literals;
@@ -155,4 +155,4 @@ TEST_F(GroupClock, JumpsForwardWhenDaysBehind) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 // A client without a reply retries at another node, which uses a different session.
@@ -152,4 +152,4 @@ TEST(RecordRevisions, EvictsRevisionsOnlyBeyondCapacity) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 class LargeBatches : public Execution {
@@ -188,4 +188,4 @@ TEST(Replies, SplitAcrossMessagesWithRedirectsInFirst) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -16,6 +16,8 @@
 #include "messages/request.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 /// A log that keeps whole entries in memory, so that the leader can replicate them.
@@ -37,13 +39,13 @@ class Leader : public testing::Test {
  protected:
   explicit Leader(
       service definition = append_service(),
-      const std::function<void(understudy::group&)>& change = [](understudy::group&) {}) {
+      const std::function<void(raft::group&)>& change = [](raft::group&) {}) {
     auto log = std::make_unique<caching_log>();
     log->store_vote({{1}, node_.node()->id}, [] {});
     auto store = store_with(std::move(log));
     store_ = store.get();
     auto start = make_role_args(node_, std::move(store), {}, {}, std::move(definition));
-    auto replica_group = std::make_shared<understudy::group>(*start.group);
+    auto replica_group = std::make_shared<raft::group>(*start.group);
     change(*replica_group);
     start.group = std::move(replica_group);
     role_ = node_.system().spawn<leader_actor>(std::move(start), leader);
@@ -276,7 +278,7 @@ TEST_F(Leader, HeartbeatsForReadsOvertakeLargeEntry) {
 class LeaderWithWitness : public Leader {
  protected:
   LeaderWithWitness()
-      : Leader(append_service(), [](understudy::group& replica_group) {
+      : Leader(append_service(), [](raft::group& replica_group) {
           replica_group.witnesses = {node_id_of("b")};
           replica_group.limits.append_bytes = 1;
         }) {}

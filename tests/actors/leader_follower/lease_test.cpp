@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 using namespace std::chrono_literals;
@@ -38,4 +38,4 @@ TEST(RoundSendTimes, KeepsRecentRoundsAndNeverOverestimates) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

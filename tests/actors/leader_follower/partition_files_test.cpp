@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 class PartitionFiles : public testing::Test {
@@ -117,4 +117,4 @@ TEST_F(PartitionFiles, ShareLimitsOfService) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

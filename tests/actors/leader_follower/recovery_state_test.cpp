@@ -8,7 +8,7 @@
 #include <span>
 #include <string_view>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 class RecoveryStateFile : public testing::Test {
@@ -62,4 +62,4 @@ TEST_F(RecoveryStateFile, ReportsCorruption) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -4,8 +4,8 @@
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
-#include "tests/support/temporary_directory.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,6 +17,8 @@
 #include <thread>
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

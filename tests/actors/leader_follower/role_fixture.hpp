@@ -11,6 +11,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 inline std::unique_ptr<replica_store> store_with(std::unique_ptr<change_log> log) {
   auto store = std::make_unique<replica_store>();
   store->log = std::move(log);

@@ -11,7 +11,7 @@
 
 #include <array>
 
-namespace understudy::rules {
+namespace understudy::raft::rules {
 namespace {
 
 constexpr node_id a{1}, b{2}, c{3};
@@ -302,4 +302,4 @@ TEST(FollowerDisk, NeedsNewAdmissionAfterReplacement) {
 }
 
 }  // namespace
-}  // namespace understudy::rules
+}  // namespace understudy::raft::rules

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 using namespace std::chrono_literals;
@@ -76,4 +76,4 @@ TEST(ReadPolicy, ParsesAndFormatsText) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

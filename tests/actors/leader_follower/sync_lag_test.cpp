@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 using namespace std::chrono_literals;
@@ -63,4 +63,4 @@ TEST(SyncLag, RecoveringFollowerIsNotInSync) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy {
+namespace understudy::raft {
 namespace {
 
 void set_async_requests(entry_content& content,
@@ -208,4 +208,4 @@ TEST(EpochHistory, SurvivesRoundTripAndEvictsOldestEpoch) {
 }
 
 }  // namespace
-}  // namespace understudy
+}  // namespace understudy::raft

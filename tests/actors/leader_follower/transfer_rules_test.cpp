@@ -8,7 +8,7 @@
 
 #include <gtest/gtest.h>
 
-namespace understudy::rules::transfer_rules_test {
+namespace understudy::raft::rules::transfer_rules_test {
 namespace {
 
 constexpr node_id a{1}, b{2}, c{3};
@@ -144,4 +144,4 @@ TEST(Admission, QuorumIntersectsEveryMajority) {
 }
 
 }  // namespace
-}  // namespace understudy::rules::transfer_rules_test
+}  // namespace understudy::raft::rules::transfer_rules_test

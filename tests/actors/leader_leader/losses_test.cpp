@@ -1,8 +1,8 @@
 // Tests the loss journal under leader-leader replication. The notation {a} | {b, c} describes a
 // network partition.
-#include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/actors/leader_leader/cluster_fixture.hpp"
 
 #include "tests/runtime/crdt/merges.capnp.h"

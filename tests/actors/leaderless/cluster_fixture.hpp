@@ -7,8 +7,8 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "tests/support/record_counter.hpp"
 #include "tests/actors/testkit/simulated_kv.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 

@@ -17,7 +17,7 @@ inline std::string unready_reason(simulated_cluster& cluster, const std::string&
   if (!admin) return "the node is not serving";
   const auto reason = std::make_shared<std::optional<std::string>>();
   cluster.node(node).call([&] {
-    post(admin, node_view_query{[reason, service](const auto& view) {
+    post(admin, node_snapshot_query{[reason, service](const auto& view) {
            *reason = node_unready_reason(*view, {service});
          }});
   });

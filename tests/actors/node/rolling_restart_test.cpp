@@ -1,6 +1,6 @@
 // Tests /readyz and rolling restarts in simulation, for every replication pattern.
-#include "tests/support/record_counter.hpp"
 #include "tests/actors/node/readiness.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
 

@@ -89,8 +89,7 @@ class ticket_cluster {
   simulated_client& client_at(const std::string& node);
   /// Requests a ticket through `node`. The request's id is the request's index in `requests()`.
   call_result<Ticket> take_ticket(const std::string& node);
-  call_result<Ticket> take_ticket_later(const std::string& node,
-                                           std::chrono::milliseconds after);
+  call_result<Ticket> take_ticket_later(const std::string& node, std::chrono::milliseconds after);
   /// Sends a request from each node every `interval` until `stop_load()` is called.
   void load(duration interval);
   void stop_load() { loading_ = false; }

@@ -304,13 +304,13 @@ TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
 
 /// The readiness of a node that hears the nodes in `alive`.
 struct Readiness : Verdict {
-  node_view view_from(const std::string& node, std::string_view alive,
-                      std::chrono::seconds uptime) {
-    node_view seen{.peers = {},
-                   .services = {},
-                   .uptime = uptime,
-                   .node = node_id_of(node),
-                   .cluster = std::make_shared<const cluster_view>(view)};
+  node_snapshot view_from(const std::string& node, std::string_view alive,
+                          std::chrono::seconds uptime) {
+    node_snapshot seen{.peers = {},
+                       .services = {},
+                       .uptime = uptime,
+                       .node = node_id_of(node),
+                       .cluster = std::make_shared<const cluster_view>(view)};
     for (const auto each : ids(alive))
       seen.peers.push_back({each, "", node_state::alive, 0, "", {}});
     return seen;
@@ -342,7 +342,7 @@ TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
   using std::chrono::seconds;
   add_fourth_node();
-  const auto waits = [](const node_view& seen) {
+  const auto waits = [](const node_snapshot& seen) {
     return !metadata_unready_reason(seen, *timing::profile("lan")).empty();
   };
   EXPECT_TRUE(waits(view_from("a", "", seconds{0})));

@@ -14,11 +14,11 @@ using testing::HasSubstr;
 using namespace std::chrono_literals;
 
 struct fake_replica final : inspectable {
-  replica_view current{"s", "follower", {1}, {}, {0}, {0}, {0}};
+  inspected_replica current{"s", "follower", {1}, {}, {0}, {0}, {0}};
   std::uint64_t digest = 7;
   std::map<std::uint64_t, std::int64_t> entry_times_ms = {};
 
-  replica_view view() const override { return current; }
+  inspected_replica view() const override { return current; }
   void check_invariants() const override {}
   std::optional<std::uint64_t> entry_digest(log_index index) const override {
     return digest + index.value;

@@ -27,7 +27,7 @@ inline simulated_client::request_builder command_of(std::vector<std::string> wor
 
 /// Submits a command through the client at `node` without advancing time.
 inline call_result<kv::Reply> begin_command(simulated_cluster& cluster, const std::string& node,
-                                               const std::vector<std::string>& words) {
+                                            const std::vector<std::string>& words) {
   return cluster.client_at(node).call_any<kv::Reply>(command_of(words));
 }
 

@@ -3,9 +3,9 @@
 
 #include "apps/cli/commands/name_waiter.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/posix/live_disk.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

@@ -45,7 +45,7 @@ class map_view final : public understudy::record_view {
     ++writes;
   }
 
-  understudy::record_revisions revisions_{{1}};
+  understudy::raft::record_revisions revisions_{{1}};
   std::unique_ptr<understudy::state> state_ = understudy::make_memory_state();
 };
 

@@ -17,7 +17,7 @@ import threading
 import urllib.request
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "dashboard"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "system" / "dashboard"))
 from harness import request, running, shown_state, wait_for
 
 LOADS = {"plain": 1, "pipelined": 16}

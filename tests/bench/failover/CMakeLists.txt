@@ -1,6 +1,6 @@
 if(TARGET guard)
   understudy_benchmark(failover_bench
-                       SOURCES failover_bench.cpp keepalived_hosts.cpp ../../active_passive/guard_hosts.cpp ../../active_passive/probed_hosts.cpp
+                       SOURCES failover_bench.cpp keepalived_hosts.cpp ../../system/namespaces/guard_hosts.cpp ../../system/namespaces/probed_hosts.cpp
                                ../../support/network_namespaces.cpp
                        LINK GTest::gtest)
   target_compile_definitions(failover_bench PRIVATE GUARD_PROGRAM="$<TARGET_FILE:guard>")

@@ -10,8 +10,8 @@
 // - stop: SIGTERM, which causes a planned handover.
 //
 // Requires root. The keepalived rows require keepalived. The benchmark cleans up on exit.
-#include "tests/system/namespaces/guard_hosts.hpp"
 #include "tests/bench/failover/keepalived_hosts.hpp"
+#include "tests/system/namespaces/guard_hosts.hpp"
 
 #include <algorithm>
 #include <cstdio>

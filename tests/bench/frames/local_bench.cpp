@@ -4,9 +4,9 @@
 //
 // Usage: frames_local_bench [round trips per round, default 300000]
 #include "runtime/caf/loop_actor.hpp"
-#include "runtime/posix/live_clock.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
+#include "runtime/posix/live_clock.hpp"
 #include "tests/bench/frames/frame_actors.hpp"
 
 #include <caf/actor_system.hpp>

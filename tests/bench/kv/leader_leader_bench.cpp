@@ -14,10 +14,10 @@
 //
 // Without arguments, all measurements run, each for less than a minute. Every write is synced
 // before the reply.
+#include "tests/apps/kv/frontend/redis_process.hpp"
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
-#include "tests/apps/kv/frontend/redis_process.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <algorithm>

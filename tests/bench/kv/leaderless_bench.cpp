@@ -17,14 +17,14 @@
 //              Redis servers, whose client writes to all and waits for two, to `rates`.
 //
 // Without a subcommand, all three run. All clusters use the profile `lan` and sync their disks.
+#include "tests/apps/kv/frontend/redis_process.hpp"
 #include "tests/bench/kv/client_quorum_load.hpp"
 #include "tests/bench/kv/closed_loop.hpp"
 #include "tests/bench/kv/etcd_members.hpp"
+#include "tests/support/network_namespaces.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
-#include "tests/apps/kv/frontend/redis_process.hpp"
 #include "tests/support/temporary_directory.hpp"
-#include "tests/support/network_namespaces.hpp"
 
 #include <algorithm>
 #include <atomic>

@@ -1,14 +1,13 @@
-// Compares two change log implementations with the same contract: the segmented log and RocksDB.
+// Measures durable appends to the change log, and compares them with plain writes to a file.
 //
 // Usage: log_bench [SECONDS_A_RUN=1] [ROUNDS=3] [DIRECTORY on the disk to measure]
 //
 // The rounds are interleaved. For each load, the benchmark prints the run with the median rate.
+#include "runtime/live/live_executor.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_disk.hpp"
-#include "runtime/live/live_executor.hpp"
 #include "tests/bench/log/append_cost.hpp"
 #include "tests/bench/log/log_load.hpp"
-#include "tests/bench/log/rocks_log.hpp"
 
 #include <caf/actor_system_config.hpp>
 #include <fmt/format.h>
@@ -45,7 +44,9 @@ class bench {
     }
     for (std::size_t bytes : {std::size_t{128}, std::size_t{4096}, std::size_t{16384}})
       for (std::size_t outstanding : {std::size_t{1}, std::size_t{16}, std::size_t{64}})
-        compare({bytes, outstanding, length_});
+        report(fmt::format("segments {:5} B x {:2}", bytes, outstanding), [&] {
+          return run_segments({bytes, outstanding, length_});
+        });
     return 0;
   }
 
@@ -61,16 +62,6 @@ class bench {
     for (int i = 0; i < rounds_; ++i) all.push_back(once());
     print(name, std::move(all));
   }
-  void compare(const load& spec) {
-    std::vector<load_metrics> segments, rocks;
-    for (int i = 0; i < rounds_; ++i) {
-      segments.push_back(run_segments(spec));
-      rocks.push_back(run_rocks(spec));
-    }
-    auto label = fmt::format("{:5} B x {:2}", spec.entry_bytes, spec.outstanding);
-    print("segments " + label, std::move(segments));
-    print("rocksdb  " + label, std::move(rocks));
-  }
   static void print(const std::string& name, std::vector<load_metrics> all) {
     std::sort(all.begin(), all.end(), [](const load_metrics& a, const load_metrics& b) {
       return a.per_second < b.per_second;
@@ -84,11 +75,6 @@ class bench {
         open_segmented_log(disk_, std::make_shared<live_executor>(), time_, "segments", {});
     if (!opened) return failed_run(opened.error());
     return finish("segments", std::move(*opened), spec);
-  }
-  load_metrics run_rocks(const load& spec) {
-    auto opened = open_rocks_log(directory_ + "/rocks", std::make_shared<live_executor>(), {});
-    if (!opened) return failed_run(opened.error());
-    return finish("rocks", std::move(*opened), spec);
   }
   load_metrics finish(const std::string& name, std::unique_ptr<change_log> log, const load& spec) {
     auto f = run_load(system_, time_, std::move(log), spec);

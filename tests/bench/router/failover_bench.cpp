@@ -26,7 +26,7 @@ void measure(const char* through, const send_load& send, int runs) {
       {"SIGKILL", SIGKILL}, {"SIGSTOP", SIGSTOP}, {"SIGTERM", SIGTERM}};
   for (const auto& [name, signal] : faults)
     for (int run = 0; run < runs; ++run) {
-      live_backends backends{ECHO_PROGRAM};
+      live_backends backends{ROUTER_ECHO_PROGRAM};
       auto& faulty = backends.process("a");
       const auto result =
           send(backends, {.inject_fault = [&, what = signal] { faulty.signal(what); }});

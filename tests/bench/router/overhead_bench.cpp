@@ -7,10 +7,10 @@
 
 #include "actors/router/router.hpp"
 #include "actors/stateless/worker.hpp"
-#include "runtime/posix/live_clock.hpp"
-#include "runtime/posix/live_random.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
+#include "runtime/posix/live_clock.hpp"
+#include "runtime/posix/live_random.hpp"
 #include "tests/actors/router/echo_service.hpp"
 
 #include <caf/send.hpp>

@@ -1,5 +1,5 @@
-// Tests behavior that is specific to the POSIX disk. tests/runtime/ports has the contract tests for all
-// disks.
+// Tests behavior that is specific to the POSIX disk. tests/runtime/ports has the contract tests for
+// all disks.
 #include "runtime/posix/live_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
 

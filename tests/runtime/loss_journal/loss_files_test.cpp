@@ -1,8 +1,8 @@
 // Tests the files of the loss journal, which records lost writes, on a real disk and on the
 // simulated disk.
 #include "runtime/loss_journal/conflict_list.hpp"
-#include "tests/support/disk_backends.hpp"
 #include "tests/runtime/loss_journal/sample_losses.hpp"
+#include "tests/support/disk_backends.hpp"
 
 #include <gtest/gtest.h>
 

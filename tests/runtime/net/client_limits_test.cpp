@@ -1,11 +1,11 @@
 // Tests that the connections of one HTTP client cannot harm other clients: the shares of the users,
 // and the budgets for unsent responses and for connections without a login.
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_limit.hpp"
-#include "runtime/cluster/user_directory.hpp"
 #include "tests/runtime/net/raw_http.hpp"
 #include "tests/support/temporary_directory.hpp"
 

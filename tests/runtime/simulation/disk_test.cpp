@@ -1,5 +1,6 @@
 /// Tests the crash semantics and the fault injection of the simulated disk. A power loss affects
-/// only unsynced data. tests/runtime/ports tests the contract that the simulated and the real disk share.
+/// only unsynced data. tests/runtime/ports tests the contract that the simulated and the real disk
+/// share.
 
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"

@@ -2,6 +2,7 @@
 // letters, and handlers that end their process.
 #include "runtime/posix/socket.hpp"
 #include "tests/support/process_cluster.hpp"
+#include "tests/support/scoped_variable.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -19,10 +20,6 @@ namespace {
 
 using namespace std::chrono_literals;
 using testing::HasSubstr;
-
-/// Makes process_cluster run the courier program instead of kv.
-const bool runs_courier = ::setenv("UNDERSTUDY_KV", COURIER_PROGRAM, 1) == 0 &&
-                          ::setenv("COURIER_PERIODIC_TASK", "1", 1) == 0;
 
 /// One HTTP connection that receives server-sent events.
 class event_reader {
@@ -55,12 +52,14 @@ class event_reader {
 };
 
 class EntityProcesses : public testing::Test {
+  const scoped_variable program_ = run_program(COURIER_PROGRAM);
+  const scoped_variable periodic_task_{"COURIER_PERIODIC_TASK", "1"};
+
  protected:
   explicit EntityProcesses(const std::string& tables = "")
       : cluster_{{"a", "b", "c"}, tables, "partitions = 2\n"} {}
 
   void SetUp() override {
-    ASSERT_TRUE(runs_courier);
     cluster_.start_all();
     ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.output("a");
   }

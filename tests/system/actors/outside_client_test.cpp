@@ -3,6 +3,7 @@
 #include <understudy/client.hpp>
 
 #include "runtime/net/client/responses.hpp"
+#include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 #include "tests/system/actors/tally.hpp"
 
@@ -20,8 +21,6 @@ namespace {
 using namespace std::chrono_literals;
 using testing::HasSubstr;
 using testing::Not;
-
-const bool runs_tally_program = ::setenv("UNDERSTUDY_KV", TALLY_PROGRAM, 1) == 0;
 
 const client_options patient{.timeout = 60s, .attempt_timeout = 1s};
 const ref<tally::counter> visits{"visits"};
@@ -145,7 +144,11 @@ call_result<tally::Count> add_at(const scripted_server& server,
       .wait();
 }
 
-TEST(OutsideClient, CallsReadsAndRejects) {
+class OutsideClient : public testing::Test {
+  const scoped_variable program_ = run_program(TALLY_PROGRAM);
+};
+
+TEST_F(OutsideClient, CallsReadsAndRejects) {
   const started_cluster cluster{{"a"}};
   client outside{cluster.config_file(), patient};
   EXPECT_FALSE(outside.read(visits).wait().exists());
@@ -190,7 +193,7 @@ TEST(OutsideClient, CallsReadsAndRejects) {
   }
 }
 
-TEST(OutsideClient, ExecutesEachCallOnceAndKeepsWatchingWhenTheLeaderIsKilled) {
+TEST_F(OutsideClient, ExecutesEachCallOnceAndKeepsWatchingWhenTheLeaderIsKilled) {
   started_cluster cluster;
   const auto leader = cluster.wait_for_leader();
   reports seen;
@@ -220,7 +223,7 @@ TEST(OutsideClient, ExecutesEachCallOnceAndKeepsWatchingWhenTheLeaderIsKilled) {
   EXPECT_TRUE(seen.receive("fresh 2000"));
 }
 
-TEST(OutsideClient, LearnsTheOtherNodesFromItsOnlySeed) {
+TEST_F(OutsideClient, LearnsTheOtherNodesFromItsOnlySeed) {
   started_cluster cluster;
   auto caller =
       client::from_addresses({"127.0.0.1:" + std::to_string(cluster.admin_port("a"))}, patient);
@@ -229,7 +232,7 @@ TEST(OutsideClient, LearnsTheOtherNodesFromItsOnlySeed) {
   EXPECT_EQ(value_of(caller.call<tally::Add>(visits, amount(1))), 2);
 }
 
-TEST(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
+TEST_F(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
   const started_cluster cluster;
   const auto leader = cluster.wait_for_leader();
   auto outside = cluster.client_of(leader);
@@ -240,7 +243,7 @@ TEST(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
   EXPECT_EQ(value_of(cluster.client_of(leader).call<tally::Add>(visits, amount(1))), 3);
 }
 
-TEST(OutsideClient, NeverResendsAWriteWithLeaderLeader) {
+TEST_F(OutsideClient, NeverResendsAWriteWithLeaderLeader) {
   started_cluster cluster{{"a", "b", "c"}, "replication = \"leader-leader\"\n"};
   auto outside = cluster.client_of("a");
   const auto slow = outside.call<tally::Add>(ref<tally::counter>{"slow"}, amount(1, 60'000));
@@ -258,7 +261,7 @@ TEST(OutsideClient, NeverResendsAWriteWithLeaderLeader) {
   EXPECT_THAT(cluster.output("b") + cluster.output("c"), Not(HasSubstr("adding to slow")));
 }
 
-TEST(OutsideClient, LogsInOverTls) {
+TEST_F(OutsideClient, LogsInOverTls) {
   const secure_cluster cluster{{"a"}};
   reports errors;
   client shop{cluster.config_file(),
@@ -277,7 +280,7 @@ TEST(OutsideClient, LogsInOverTls) {
   EXPECT_THROW((client{cluster.config_file(), {.secret = "a\r\nb"}}), std::invalid_argument);
 }
 
-TEST(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
+TEST_F(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
   const process_cluster cluster;
   reports seen;
   client outside{cluster.config_file(), {.timeout = 300ms}};
@@ -286,7 +289,7 @@ TEST(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
   EXPECT_TRUE(seen.receive("stale absent"));
 }
 
-TEST(OutsideClient, SurvivesCallbacksThatWaitOrDestroyTheClient) {
+TEST_F(OutsideClient, SurvivesCallbacksThatWaitOrDestroyTheClient) {
   process_cluster cluster{{"a"}};
   reports errors;
   auto outside = std::make_unique<client>(cluster.config_file(),
@@ -303,7 +306,7 @@ TEST(OutsideClient, SurvivesCallbacksThatWaitOrDestroyTheClient) {
   EXPECT_THAT(rejection_of(pending), HasSubstr("the client has stopped"));
 }
 
-TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
+TEST_F(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
   const process_cluster cluster;
   std::promise<void> is_blocked;
   std::promise<void> may_continue;
@@ -319,7 +322,7 @@ TEST(OutsideClient, RejectsACallThatHasSpentMostOfItsTimeoutInTheQueue) {
   EXPECT_THAT(rejection_of(queued), HasSubstr("in the client's queue"));
 }
 
-TEST(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
+TEST_F(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
   const process_cluster cluster;
   std::promise<void> has_started;
   std::atomic<bool> has_cancelled{false};
@@ -334,7 +337,7 @@ TEST(OutsideClient, CancelWaitsForTheRunningCallbackAndFreesTheWatchSlot) {
   for (int i = 0; i < 300; ++i) outside.watch(visits, [](const update<tally::Count>&) {}).cancel();
 }
 
-TEST(OutsideClient, BoundsItsQueueAndCompletesAllCallsInTheDestructor) {
+TEST_F(OutsideClient, BoundsItsQueueAndCompletesAllCallsInTheDestructor) {
   const process_cluster cluster;
   std::vector<call_result<tally::Echo>> calls;
   {
@@ -347,7 +350,7 @@ TEST(OutsideClient, BoundsItsQueueAndCompletesAllCallsInTheDestructor) {
   for (const auto& each : calls) EXPECT_TRUE(each.rejected());
 }
 
-TEST(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
+TEST_F(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
   const auto refusal =
       json_response(422, R"({"outcome":"rejected","reason":"failed","text":"no"})");
   scripted_server server{{directory_response("leader-follower"), "", refusal}};
@@ -360,7 +363,7 @@ TEST(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
   EXPECT_EQ(requests[1], requests[2]);
 }
 
-TEST(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
+TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
   const auto busy = json_response(503, R"({"outcome":"rejected","reason":"overloaded","text":""})");
   const auto reply = json_response(200, R"({"value":5,"newField":[1]})");
   for (const auto* replication : {"none", "leaderless"})
@@ -375,7 +378,7 @@ TEST(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {
   EXPECT_THAT(server.requests().back(), Not(HasSubstr("Idempotency-Key")));
 }
 
-TEST(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {
+TEST_F(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {
   const http_headers headers{{"Understudy-Index", "12"}, {"Understudy-Age-Ms", "30"}};
   scripted_server server{{directory_response("leader-follower"),
                           serialize_http(http_response{.body = "{}", .headers = headers})}};
@@ -387,7 +390,7 @@ TEST(OutsideClient, MapsOptionsToParametersAndHeadersToTheOutcome) {
   EXPECT_THAT(server.requests().back(), HasSubstr("/kv/Add?after=9&reads=50ms "));
 }
 
-TEST(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
+TEST_F(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
   const auto directory = json_response(
       200,
       std::string{
@@ -406,7 +409,7 @@ TEST(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
   EXPECT_TRUE(seen.receive("fresh 1\nstale 1\nfresh 3\n"));
 }
 
-TEST(OutsideClient, ParsesEventsThatArriveByteByByte) {
+TEST_F(OutsideClient, ParsesEventsThatArriveByteByByte) {
   outside::event_parser parser;
   std::string parsed;
   for (const char& each : std::string_view{

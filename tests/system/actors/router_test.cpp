@@ -23,7 +23,7 @@ load_plan plan_with_fault(std::function<void()> fault) {
 
 class RouterOverProcesses : public testing::Test {
  protected:
-  live_backends backends{ECHO_PROGRAM};
+  live_backends backends{ROUTER_ECHO_PROGRAM};
 
   void expect_answered(const load_result& result) {
     EXPECT_EQ(result.echoes_failed, 0u) << result.unknown << " unknown of " << result.sent;

@@ -19,7 +19,7 @@ namespace {
 using namespace std::chrono_literals;
 using testing::ContainsRegex;
 
-const std::string desk = DESK_PROGRAM;
+const std::string desk = SINGLETON_DESK_PROGRAM;
 
 struct ticket {
   std::string node;

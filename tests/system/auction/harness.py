@@ -5,7 +5,7 @@ import subprocess
 import sys
 import uuid
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from browser import Browser, free_port, request, wait_for
 
 

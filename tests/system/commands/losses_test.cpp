@@ -3,10 +3,10 @@
 #include <understudy/record.hpp>
 
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
-#include "runtime/loss_journal/loss_files.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "tests/support/program.hpp"
 
 #include <capnp/message.h>

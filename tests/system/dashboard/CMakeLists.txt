@@ -1,4 +1,4 @@
-# The browser tests of the dashboard. The unit tests are in tests/app.
+# The browser tests of the dashboard. The unit tests are in tests/actors/status.
 function(dashboard_test name script)
   add_test(NAME dashboard_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
   set_tests_properties(dashboard_${name} PROPERTIES LABELS cluster TIMEOUT 600)

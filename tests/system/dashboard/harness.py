@@ -10,7 +10,7 @@ import sys
 import tempfile
 import threading
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from browser import PATIENCE_S, Browser, free_port, request, wait_for
 
 

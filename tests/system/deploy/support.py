@@ -6,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parents[2]
+SOURCE = Path(__file__).resolve().parents[3]
 CLONE_NEWNET = 0x40000000
 
 

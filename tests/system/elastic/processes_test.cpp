@@ -1,8 +1,8 @@
 // Tests `run --processes` with real kv processes.
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/posix/live_disk.hpp"
-#include "tests/support/program.hpp"
 #include "tests/support/process_cluster.hpp"
+#include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

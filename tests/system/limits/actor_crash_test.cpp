@@ -3,6 +3,7 @@
 // requests afterwards, and no acknowledged write may be lost.
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/recorded_writes.hpp"
+#include "tests/support/scoped_variable.hpp"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -16,9 +17,6 @@
 namespace understudy::test {
 namespace {
 
-/// Makes process_cluster run the crashing_kv program instead of kv.
-const bool runs_crashing_kv = ::setenv("UNDERSTUDY_KV", CRASHING_KV, 1) == 0;
-
 enum class deployment { one_process, process_per_node };
 
 /// An actor that crashing_kv can crash.
@@ -31,9 +29,10 @@ const std::string replica_restarts =
     R"(understudy_restarts_total{child="replica kv",supervisor="partitions"})";
 
 class ActorCrash : public testing::TestWithParam<deployment> {
+  const scoped_variable program_ = run_program(CRASHING_KV_PROGRAM);
+
  protected:
   void start(const std::string& replication) {
-    ASSERT_TRUE(runs_crashing_kv);
     cluster_.emplace(nodes_, "", "replication = \"" + replication + "\"\n");
     writes_.emplace(*cluster_);
     reads_are_eventual_ = replication == "leader-leader";

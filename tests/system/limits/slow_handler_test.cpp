@@ -1,6 +1,7 @@
 // Tests slow request handlers with three real processes. A slow handler runs once, is reported, and
 // must not cause an election.
 #include "tests/support/process_cluster.hpp"
+#include "tests/support/scoped_variable.hpp"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -22,12 +23,10 @@ std::size_t count(const std::string& text, const std::string& needle) {
   return found;
 }
 
-/// Makes process_cluster run the slow_service program instead of kv.
-const bool runs_slow_service = ::setenv("UNDERSTUDY_KV", SLOW_SERVICE, 1) == 0;
-
 struct SlowHandler : testing::Test {
+  const scoped_variable program = run_program(SLOW_SERVICE_PROGRAM);
+
   void SetUp() override {
-    ASSERT_TRUE(runs_slow_service);
     cluster.start_all();
     leader = cluster.wait_for_leader();
     ASSERT_FALSE(leader.empty()) << cluster.output("a");

@@ -6,8 +6,8 @@
 /// The name server is 127.0.0.53, where nothing listens unless a test opens the port.
 
 #include "runtime/posix/socket.hpp"
-#include "tests/support/temporary_directory.hpp"
 #include "tests/support/network_namespaces.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <gtest/gtest.h>
 

@@ -5,5 +5,5 @@ if(TARGET us_app AND TARGET counter)
                    -DBUILD_TYPE=${CMAKE_BUILD_TYPE}
                    -DCOMPILER=${CMAKE_CXX_COMPILER} "-DSANITIZE=${UNDERSTUDY_SANITIZE}"
                    -P ${CMAKE_CURRENT_SOURCE_DIR}/package_test.cmake)
-  set_tests_properties(package_test PROPERTIES LABELS unit TIMEOUT 600 FIXTURES_SETUP starter)
+  set_tests_properties(package_test PROPERTIES LABELS unit TIMEOUT 900 COST 200 FIXTURES_SETUP starter)
 endif()

@@ -3,7 +3,7 @@
 # Checks that an installation holds only the public headers and their includes, and that each public header compiles
 # without a preceding include.
 cmake_minimum_required(VERSION 3.22)
-include(${CMAKE_CURRENT_LIST_DIR}/../../cmake/PublicHeaders.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/../../../cmake/PublicHeaders.cmake)
 set(installed ${PREFIX}/include/understudy)
 
 file(GLOB top_level RELATIVE ${PREFIX}/include ${PREFIX}/include/*)

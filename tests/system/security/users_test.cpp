@@ -2,6 +2,7 @@
 // line.
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/posix/live_disk.hpp"
+#include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 
 #include <gmock/gmock.h>
@@ -25,15 +26,6 @@ std::string call_kv(const secure_cluster& cluster, const std::string& headers,
   return cluster.https("POST /api/v1/services/kv/Command", headers,
                        "{\"arguments\":[" + arguments + "]}");
 }
-
-/// Sets an environment variable for the commands that run during this object's lifetime.
-struct scoped_variable {
-  scoped_variable(const char* key, const std::string& value) : name(key) {
-    ::setenv(name, value.c_str(), 1);
-  }
-  ~scoped_variable() { ::unsetenv(name); }
-  const char* name;
-};
 
 TEST(Users, LogInToRedisBySecretOrCertificate) {
   const secure_cluster cluster{{"a"}};

@@ -2,6 +2,7 @@
 // and disks, with real processes.
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
+#include "tests/support/scoped_variable.hpp"
 
 #include <gmock/gmock.h>
 
@@ -158,8 +159,7 @@ INSTANTIATE_TEST_SUITE_P(Patterns, RollingUpdate,
                                          leader_leader, leaderless));
 
 TEST(SchemaChange, IsRejectedUntilTheLeaderRunsTheNewVersion) {
-  ::setenv("UNDERSTUDY_KV", VERSIONED_BANK, 1);
-  const std::shared_ptr<void> restore{nullptr, [](void*) { ::unsetenv("UNDERSTUDY_KV"); }};
+  const auto program = run_program(VERSIONED_BANK_PROGRAM);
   operated_cluster cluster{raft};
   const auto run_version = [&](const std::string& node, const char* version) {
     cluster.stop(node);
@@ -185,8 +185,7 @@ TEST(SchemaChange, IsRejectedUntilTheLeaderRunsTheNewVersion) {
 }
 
 TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
-  ::setenv("UNDERSTUDY_KV", VERSIONED_BANK, 1);
-  const std::shared_ptr<void> restore{nullptr, [](void*) { ::unsetenv("UNDERSTUDY_KV"); }};
+  const auto program = run_program(VERSIONED_BANK_PROGRAM);
   operated_cluster cluster{raft};
   const auto replies = [&](const std::string& node, const std::string& path, const char* text) {
     return eventually([&] { return cluster.http_get(node, path).find(text) != std::string::npos; });

@@ -1,7 +1,7 @@
 // Runs the version of the bank that the environment variable BANK_VERSION names. BANK_COUNTER adds
 // a second service. The stub frontend matches the configuration that process_cluster writes.
-#include "tests/support/record_counter.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <cstdlib>
 

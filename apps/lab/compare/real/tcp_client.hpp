@@ -11,8 +11,8 @@
 #include <understudy/error.hpp>
 
 #include "apps/cli/launcher/descriptors.hpp"
-#include "runtime/posix/socket.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <functional>
 #include <list>

@@ -26,7 +26,8 @@ bool has_node_changes(const fault_plan& plan) {
 
 /// Returns the node program that runs the service with the settings of `combo`.
 node_program program_of(const std::function<understudy::service()>& factory,
-                        const combination& combo, vip_tracker& addresses, bool track_writes, bool is_elastic) {
+                        const combination& combo, vip_tracker& addresses, bool track_writes,
+                        bool is_elastic) {
   auto config = simulated_config({}, {.elastic = is_elastic});
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
@@ -54,10 +55,11 @@ class simulated_testbed {
   simulated_testbed(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed, const workload& load, bool track_writes)
       : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
-        cluster_({.nodes = spec.nodes, .seed = seed, .plan = plan, .elastic = has_node_changes(plan)},
-                 program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
-                            addresses_, track_writes, has_node_changes(plan)),
-                 service_.name()),
+        cluster_(
+            {.nodes = spec.nodes, .seed = seed, .plan = plan, .elastic = has_node_changes(plan)},
+            program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
+                       addresses_, track_writes, has_node_changes(plan)),
+            service_.name()),
         transport_(cluster_, combo, addresses_, service_.name(), track_writes),
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());

@@ -33,7 +33,8 @@ class simulated_transport final : public client_transport {
         combo_(combo),
         addresses_(addresses),
         service_(std::move(service)),
-        track_writes_(track_writes), initial_nodes_(cluster.nodes().size()) {}
+        track_writes_(track_writes),
+        initial_nodes_(cluster.nodes().size()) {}
 
   duration now() const override { return cluster_.now(); }
   void after(duration delay, std::function<void()> f) override {

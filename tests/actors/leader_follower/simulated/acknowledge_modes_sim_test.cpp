@@ -13,6 +13,8 @@
 #include "tests/actors/leader_follower/test_schema.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

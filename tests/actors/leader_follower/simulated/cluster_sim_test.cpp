@@ -8,6 +8,8 @@
 #include <algorithm>
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

@@ -4,6 +4,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 using namespace std::chrono_literals;
 
 conf_change_driver::conf_change_driver(caf::actor_config& config, node_ptr node,

@@ -12,6 +12,8 @@
 #include "messages/leader_follower.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

@@ -8,6 +8,8 @@
 #include <gtest/gtest.h>
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

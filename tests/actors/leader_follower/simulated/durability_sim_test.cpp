@@ -10,6 +10,8 @@
 #include <set>
 
 namespace understudy::test {
+
+using namespace raft;
 namespace {
 
 using namespace std::chrono_literals;

@@ -3,8 +3,8 @@
 /// each outcome in a history.
 
 #include <understudy/actor.hpp>
-#include "actors/client/partitioned_client.hpp"
 
+#include "actors/client/partitioned_client.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/simulation/simulation.hpp"
 #include "tests/actors/leader_follower/simulated/list_history.hpp"
@@ -15,6 +15,8 @@
 #include <vector>
 
 namespace understudy::test {
+
+using namespace raft;
 
 /// State shared by all clients of one simulation.
 struct workload {

@@ -22,6 +22,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 struct operation {
   std::string key;
   std::uint64_t item = 0;    ///< 0 means a read.

@@ -8,6 +8,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 namespace {
 
 journaled_loss to_journaled_loss(const loss& what) {

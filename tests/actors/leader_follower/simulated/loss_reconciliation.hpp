@@ -11,6 +11,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 using final_lists = std::map<std::string, std::vector<std::uint64_t>>;
 
 /// A loss journal record of the list-append service.

@@ -1,10 +1,10 @@
 #include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
 
+#include "actors/health/heartbeat_monitor.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/role_actor.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
-#include "actors/health/heartbeat_monitor.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
@@ -18,6 +18,8 @@
 #include "tests/actors/leader_follower/test_schema.capnp.h"
 
 namespace understudy::test {
+
+using namespace raft;
 
 namespace {
 
@@ -64,7 +66,7 @@ node_program program_with(const cluster_options& how, group_limits limits,
     for (const auto& [name, priority] : how.priorities)
       view.priorities[node_id_of(name)] = priority;
     node->views->publish(std::move(view));
-    node->journal = std::make_shared<sync_journal>(
+    node->journal = std::make_shared<redo_log>(
         node->ports, node->loop, journal_options{.bytes = 32u << 10, .saved_syncs_min = 4});
     auto monitor = std::make_shared<caf::actor>();
     supervisor_spec spec;

@@ -25,6 +25,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 /// Returns limits with small log segments. Simulated nodes restart often and read the whole last
 /// segment on each start.
 inline group_limits small_segments() {

@@ -7,6 +7,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 namespace {
 
 std::string name_of(const std::pair<epoch, log_index>& id) {

@@ -18,6 +18,8 @@
 
 namespace understudy::test {
 
+using namespace raft;
+
 class truncation_observer {
  public:
   /// Inspects the replica's tail. Call after every event of the replica. `name` identifies the node

@@ -2,9 +2,9 @@
 // and compares the replies byte for byte. The comparison excludes time-dependent replies (TTL,
 // PTTL), the order of scanned keys, and descriptions of the server.
 #include "tests/apps/kv/frontend/differential_cases.hpp"
-#include "tests/apps/kv/in_process_kv.hpp"
 #include "tests/apps/kv/frontend/raw_client.hpp"
 #include "tests/apps/kv/frontend/redis_process.hpp"
+#include "tests/apps/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
 

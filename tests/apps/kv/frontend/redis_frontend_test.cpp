@@ -1,8 +1,8 @@
 // Tests the Redis frontend over real sockets with a fake replica: pipelining, batching,
 // backpressure, client limits, connection settings and graceful shutdown.
 #include "tests/apps/kv/frontend/frontend_node.hpp"
-#include "tests/apps/kv/in_process_kv.hpp"
 #include "tests/apps/kv/frontend/raw_client.hpp"
+#include "tests/apps/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
 #include <hiredis/hiredis.h>

@@ -1,8 +1,8 @@
 // Tests long pipelines, large commands and transactions on the Redis frontend, over real sockets
 // with a fake replica.
 #include "tests/apps/kv/frontend/frontend_node.hpp"
-#include "tests/apps/kv/in_process_kv.hpp"
 #include "tests/apps/kv/frontend/raw_client.hpp"
+#include "tests/apps/kv/in_process_kv.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
 // Tests how a node's TCP links handle foreign nodes and misbehaving peers. The node under test is
 // "b". The node with the smaller name dials, so a raw socket plays the dialing node "a".
-#include "runtime/posix/live_disk.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/net/links/link_network.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "tests/runtime/live/live_cluster.hpp"
 #include "tests/runtime/net/links/raw_peer.hpp"
 

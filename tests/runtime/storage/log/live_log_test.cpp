@@ -1,7 +1,7 @@
 // Tests the segmented log with real threads and files, using an owner actor and the live executor.
+#include "runtime/live/live_executor.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_disk.hpp"
-#include "runtime/live/live_executor.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <caf/all.hpp>

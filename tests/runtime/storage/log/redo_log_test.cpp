@@ -1,4 +1,4 @@
-// Tests the sync journal with several change logs on one simulated disk.
+// Tests the redo log with several change logs on one simulated disk.
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
@@ -30,16 +30,16 @@ struct modelled_log {
   bool has_failed = false;
 };
 
-/// The logs and the journal of one node. Opening a log compares the log with its model.
-class journaled_node {
+/// The logs and the redo log of one node. Opening a log compares the log with its model.
+class node_with_redo_log {
  public:
-  explicit journaled_node(std::uint64_t seed = 1)
+  explicit node_with_redo_log(std::uint64_t seed = 1)
       : image(sim::random_stream{seed}), random(std::make_shared<sim::random_stream>(~seed)) {
     for (const auto* name : {"0", "1", "2"}) logs.push_back({std::string{"kv/"} + name + "/log"});
     boot();
   }
-  /// Drops the queued jobs, which own the journal, which in turn owns the executor.
-  ~journaled_node() {
+  /// Drops the queued jobs, which own the redo log, which in turn owns the executor.
+  ~node_with_redo_log() {
     logs.clear();
     jobs->drop_all();
   }
@@ -61,12 +61,12 @@ class journaled_node {
   bool open_all() {
     return std::ranges::all_of(logs, [this](modelled_log& each) { return open(each); });
   }
-  /// Opens all logs, and writes until the journal has files.
+  /// Opens all logs, and writes until the redo log has files.
   void start() {
     ASSERT_TRUE(open_all());
     run();
     write_to_all();
-    ASSERT_EQ(journal_files().size(), 2u);
+    ASSERT_EQ(redo_files().size(), 2u);
   }
   void append(modelled_log& one, std::size_t bytes = 40) {
     if (!one.log) return;
@@ -112,16 +112,16 @@ class journaled_node {
     image.lose_unsynced();
   }
 
-  std::vector<std::string> journal_files() const { return image.list(journal_directory); }
-  std::string first_journal_file() const { return "_journal/" + journal_files().at(0); }
+  std::vector<std::string> redo_files() const { return image.list(redo_directory); }
+  std::string first_redo_file() const { return "_redo/" + redo_files().at(0); }
   std::string first_segment(const modelled_log& one) const {
     return one.directory + "/" + image.list(one.directory).at(0);
   }
-  std::size_t journaled_writes() const {
+  std::size_t redo_writes() const {
     std::size_t count = 0;
-    for (const auto& name : journal_files()) {
-      auto bytes = read_whole_file(*disk, "_journal/" + name, SIZE_MAX);
-      count += decode_journal_file(std::as_bytes(std::span{*bytes}), *segment_name::parse(name))
+    for (const auto& name : redo_files()) {
+      auto bytes = read_whole_file(*disk, "_redo/" + name, SIZE_MAX);
+      count += decode_redo_file(std::as_bytes(std::span{*bytes}), *segment_name::parse(name))
                    ->writes.size();
     }
     return count;
@@ -153,8 +153,8 @@ class journaled_node {
     used.executor = jobs;
     used.log = events;
     // Each of the two files holds 15 small batches.
-    options.journal = std::make_shared<sync_journal>(
-        used, nullptr, journal_options{.bytes = 16384, .saved_syncs_min = 1});
+    options.redo = std::make_shared<redo_log>(used, nullptr,
+                                              redo_options{.bytes = 16384, .saved_syncs_min = 1});
   }
 
   /// Checks an opened log, and adopts its content. Returns false if the log is unreadable.
@@ -182,61 +182,61 @@ class journaled_node {
   std::uint64_t appended_ = 0;
 };
 
-class SyncJournal : public testing::Test, public journaled_node {};
+class RedoLog : public testing::Test, public node_with_redo_log {};
 
 /// Runs `scenario` on fresh nodes, whose disks lose different unsynced writes.
-void for_many_disks(const std::function<void(journaled_node&)>& scenario) {
+void for_many_disks(const std::function<void(node_with_redo_log&)>& scenario) {
   for (std::uint64_t seed = 1; seed <= 20 && !testing::Test::HasFailure(); ++seed) {
-    journaled_node node{seed};
+    node_with_redo_log node{seed};
     node.start();
     scenario(node);
   }
 }
 
-TEST_F(SyncJournal, OneSyncServesAllWaitingLogs) {
+TEST_F(RedoLog, OneSyncServesAllWaitingLogs) {
   start();
   EXPECT_EQ(syncs_of([this] { write_to_all(); }), 1u);
   for (const auto& each : logs) EXPECT_EQ(each.durable, 2u);
 }
 
-TEST_F(SyncJournal, SingleAndLargeWritesSyncTheirOwnSegments) {
+TEST_F(RedoLog, SingleAndLargeWritesSyncTheirOwnSegments) {
   options.segment_bytes = 1u << 20;
   start();
   append(logs[0]);
   EXPECT_EQ(syncs_of([this] { run(); }), 1u);
-  EXPECT_EQ(journaled_writes(), 0u);
+  EXPECT_EQ(redo_writes(), 0u);
   append(logs[0], 300'000);
   append(logs[1]);
   append(logs[2]);
   EXPECT_EQ(syncs_of([this] { run(); }), 2u);
-  EXPECT_EQ(journaled_writes(), 2u);
+  EXPECT_EQ(redo_writes(), 2u);
 }
 
-TEST_F(SyncJournal, OneLogCreatesNoJournal) {
+TEST_F(RedoLog, OneLogCreatesNoRedoLog) {
   ASSERT_TRUE(open(logs[0]));
   write_to_all(100);
   EXPECT_EQ(logs[0].durable, 100u);
-  EXPECT_FALSE(image.is_directory(journal_directory));
+  EXPECT_FALSE(image.is_directory(redo_directory));
 }
 
-TEST_F(SyncJournal, DurableEntriesSurviveAPowerLoss) {
-  for_many_disks([](journaled_node& node) {
+TEST_F(RedoLog, DurableEntriesSurviveAPowerLoss) {
+  for_many_disks([](node_with_redo_log& node) {
     node.write_to_all(5);
     node.lose_power();
     EXPECT_TRUE(node.open_all());
   });
 }
 
-TEST_F(SyncJournal, ACheckpointSyncsTheSegmentsBeforeAFileIsReused) {
-  for_many_disks([](journaled_node& node) {
+TEST_F(RedoLog, ACheckpointSyncsTheSegmentsBeforeAFileIsReused) {
+  for_many_disks([](node_with_redo_log& node) {
     node.write_to_all(40);
-    EXPECT_LT(node.journaled_writes(), 60u);
+    EXPECT_LT(node.redo_writes(), 60u);
     node.lose_power();
     EXPECT_TRUE(node.open_all());
   });
 }
 
-TEST_F(SyncJournal, WritesContinueWhileACheckpointHangs) {
+TEST_F(RedoLog, WritesContinueWhileACheckpointHangs) {
   start();
   for (int round = 0; round < 40; ++round) {
     for (auto& each : logs) append(each);
@@ -247,25 +247,25 @@ TEST_F(SyncJournal, WritesContinueWhileACheckpointHangs) {
   EXPECT_TRUE(open_all());
 }
 
-TEST_F(SyncJournal, AnOrderlyStopEmptiesTheJournal) {
+TEST_F(RedoLog, AnOrderlyStopEmptiesTheRedoLog) {
   start();
   write_to_all(3);
   for (auto& each : logs) each.log.reset();
   run();
-  EXPECT_EQ(journaled_writes(), 0u);
+  EXPECT_EQ(redo_writes(), 0u);
 }
 
-TEST_F(SyncJournal, AToolWithoutAJournalObjectReplaysTheJournal) {
-  for_many_disks([](journaled_node& node) {
+TEST_F(RedoLog, AToolWithoutARedoLogObjectReplaysTheRedoLog) {
+  for_many_disks([](node_with_redo_log& node) {
     node.write_to_all(5);
     node.lose_power();
-    node.options.journal = nullptr;
+    node.options.redo = nullptr;
     EXPECT_TRUE(node.open_all());
-    EXPECT_TRUE(node.journal_files().empty());
+    EXPECT_TRUE(node.redo_files().empty());
   });
 }
 
-TEST_F(SyncJournal, ReplayDoesNotOverwriteWhatFollowsACut) {
+TEST_F(RedoLog, ReplayDoesNotOverwriteWhatFollowsACut) {
   start();
   write_to_all();
   // Damage the second entry, so that reopening the log cuts the entry off.
@@ -281,9 +281,9 @@ TEST_F(SyncJournal, ReplayDoesNotOverwriteWhatFollowsACut) {
 }
 
 // scylladb/scylladb#16752. The clock stands still, so the new segments even get the old names.
-TEST_F(SyncJournal, ReplayBringsBackNothingOfADeletedLog) {
+TEST_F(RedoLog, ReplayBringsBackNothingOfADeletedLog) {
   for (const bool is_created_again : {false, true})
-    for_many_disks([is_created_again](journaled_node& node) {
+    for_many_disks([is_created_again](node_with_redo_log& node) {
       node.write_to_all(5);
       node.remove(node.logs[0]);
       if (is_created_again) {
@@ -298,8 +298,8 @@ TEST_F(SyncJournal, ReplayBringsBackNothingOfADeletedLog) {
     });
 }
 
-TEST_F(SyncJournal, ReplayLeavesTheSegmentsOfAnotherReplicaAlone) {
-  journaled_node other{2};
+TEST_F(RedoLog, ReplayLeavesTheSegmentsOfAnotherReplicaAlone) {
+  node_with_redo_log other{2};
   other.time->advance(std::chrono::seconds{1});
   other.start();
   other.write_to_all(5);
@@ -307,17 +307,17 @@ TEST_F(SyncJournal, ReplayLeavesTheSegmentsOfAnotherReplicaAlone) {
   write_to_all(5);
   kill();
   auto mixed = other.image.back_up();
-  std::erase_if(mixed, [](const auto& file) { return file.first.starts_with("_journal/"); });
+  std::erase_if(mixed, [](const auto& file) { return file.first.starts_with("_redo/"); });
   for (const auto& [path, content] : image.back_up())
-    if (path.starts_with("_journal/")) mixed[path] = content;
+    if (path.starts_with("_redo/")) mixed[path] = content;
   other.kill();
   other.image.restore(mixed, true);
   EXPECT_TRUE(other.open_all());
 }
 
-TEST_F(SyncJournal, ACopiedDirectoryIsCompleteAndStillCountsAsACopy) {
-  for_many_disks([](journaled_node& node) {
-    node.write_to_all(70);  // The header of the second segment goes through the journal.
+TEST_F(RedoLog, ACopiedDirectoryIsCompleteAndStillCountsAsACopy) {
+  for_many_disks([](node_with_redo_log& node) {
+    node.write_to_all(70);  // The header of the second segment goes through the redo log.
     node.lose_power();
     node.image.restore(node.image.back_up(), true);
     ASSERT_TRUE(node.open_all());
@@ -326,27 +326,27 @@ TEST_F(SyncJournal, ACopiedDirectoryIsCompleteAndStillCountsAsACopy) {
 }
 
 // scylladb/scylladb#3847: replay skipped corrupted parts of the commit log silently.
-TEST_F(SyncJournal, ADamagedJournalMakesEveryLogCountAsACopy) {
+TEST_F(RedoLog, ADamagedRedoLogMakesEveryLogCountAsACopy) {
   for (std::uint64_t operations = 0;; ++operations) {
-    journaled_node node;
+    node_with_redo_log node;
     node.start();
     node.write_to_all(20);
     node.kill();
-    ASSERT_TRUE(node.image.corrupt_byte("_journal/" + node.journal_files().at(1), 512 + 100));
+    ASSERT_TRUE(node.image.corrupt_byte("_redo/" + node.redo_files().at(1), 512 + 100));
     node.access->fail_after(operations);
-    const bool was_finished = static_cast<bool>(node.options.journal->flush(""));
+    const bool was_finished = static_cast<bool>(node.options.redo->flush(""));
     node.lose_power();
     ASSERT_TRUE(node.open_all());
     for (const auto& each : node.logs) ASSERT_TRUE(*is_log_copied(*node.disk, each.directory));
     if (!was_finished) continue;
-    EXPECT_NE(node.events->all.find("the sync journal is damaged"), std::string::npos);
+    EXPECT_NE(node.events->all.find("the redo log is damaged"), std::string::npos);
     node.write_to_all();
     EXPECT_FALSE(*is_log_copied(*node.disk, node.logs[0].directory));
     return;
   }
 }
 
-TEST_F(SyncJournal, AFaultyReadDoesNotDiscardTheJournal) {
+TEST_F(RedoLog, AFaultyReadDoesNotDiscardTheRedoLog) {
   start();
   write_to_all(5);
   lose_power();
@@ -356,10 +356,10 @@ TEST_F(SyncJournal, AFaultyReadDoesNotDiscardTheJournal) {
   EXPECT_TRUE(open_all());
 }
 
-TEST_F(SyncJournal, AFailedSyncFailsItsWritesAndEndsTheUseOfTheFiles) {
+TEST_F(RedoLog, AFailedSyncFailsItsWritesAndEndsTheUseOfTheFiles) {
   start();
   write_to_all(3);
-  const auto old_files = journal_files();
+  const auto old_files = redo_files();
   append(logs[0]);
   append(logs[1]);
   image.fail_syncs();
@@ -370,13 +370,13 @@ TEST_F(SyncJournal, AFailedSyncFailsItsWritesAndEndsTheUseOfTheFiles) {
   ASSERT_TRUE(open(logs[0]) && open(logs[1]));
   run();
   write_to_all(3);
-  EXPECT_NE(journal_files(), old_files);
+  EXPECT_NE(redo_files(), old_files);
   lose_power();
   EXPECT_TRUE(open_all());
 }
 
-TEST_F(SyncJournal, TheJournalKeepsTheWritesOfASegmentWhoseSyncHasFailed) {
-  for_many_disks([](journaled_node& node) {
+TEST_F(RedoLog, TheRedoLogKeepsTheWritesOfASegmentWhoseSyncHasFailed) {
+  for_many_disks([](node_with_redo_log& node) {
     node.write_to_all(5);
     node.append(node.logs[0]);
     node.image.fail_syncs();
@@ -389,19 +389,19 @@ TEST_F(SyncJournal, TheJournalKeepsTheWritesOfASegmentWhoseSyncHasFailed) {
   });
 }
 
-TEST_F(SyncJournal, WithoutSpaceForTheJournalEachLogSyncsItself) {
+TEST_F(RedoLog, WithoutSpaceForTheRedoLogEachLogSyncsItself) {
   ASSERT_TRUE(open_all());
   run();
   image.capacity(image.used_bytes() + 10'000);
   write_to_all(10);
-  EXPECT_TRUE(journal_files().empty());
+  EXPECT_TRUE(redo_files().empty());
   EXPECT_EQ(logs[0].durable, 10u);
   image.heal();
   write_to_all(20);
-  EXPECT_GT(journaled_writes(), 0u);
+  EXPECT_GT(redo_writes(), 0u);
 }
 
-TEST_F(SyncJournal, ReplayNeedsNoFreeSpace) {
+TEST_F(RedoLog, ReplayNeedsNoFreeSpace) {
   start();
   write_to_all(5);
   lose_power();
@@ -409,12 +409,11 @@ TEST_F(SyncJournal, ReplayNeedsNoFreeSpace) {
   EXPECT_TRUE(open_all());
 }
 
-TEST_F(SyncJournal, ADeletedJournalIsNotWrittenAfterTheLogsAreReopened) {
-  for_many_disks([](journaled_node& node) {
-    for (const auto& name : node.journal_files())
-      ASSERT_TRUE(node.image.remove("_journal/" + name));
-    node.image.sync_directory(journal_directory);
-    node.options.journal->abandon_files();
+TEST_F(RedoLog, ADeletedRedoLogIsNotWrittenAfterTheLogsAreReopened) {
+  for_many_disks([](node_with_redo_log& node) {
+    for (const auto& name : node.redo_files()) ASSERT_TRUE(node.image.remove("_redo/" + name));
+    node.image.sync_directory(redo_directory);
+    node.options.redo->abandon_files();
     ASSERT_TRUE(node.open_all());
     node.run();
     node.write_to_all(5);
@@ -423,10 +422,10 @@ TEST_F(SyncJournal, ADeletedJournalIsNotWrittenAfterTheLogsAreReopened) {
   });
 }
 
-TEST_F(SyncJournal, APowerLossAtAnyDiskOperationLosesNoDurableEntry) {
+TEST_F(RedoLog, APowerLossAtAnyDiskOperationLosesNoDurableEntry) {
   for (std::uint64_t operations = 0; !HasFailure(); ++operations) {
     SCOPED_TRACE(operations);
-    journaled_node node{operations};
+    node_with_redo_log node{operations};
     node.options.segment_bytes = 2048;
     node.access->fail_after(operations);
     node.open_all();
@@ -446,9 +445,9 @@ TEST_F(SyncJournal, APowerLossAtAnyDiskOperationLosesNoDurableEntry) {
 }
 
 /// Applies random operations, disk faults and crashes to a node.
-class random_journal_run : journaled_node {
+class random_redo_run : node_with_redo_log {
  public:
-  using journaled_node::journaled_node;
+  using node_with_redo_log::node_with_redo_log;
 
   void play() {
     options.segment_bytes = pick(300, 6000);
@@ -502,12 +501,12 @@ class random_journal_run : journaled_node {
   }
 };
 
-TEST(SyncJournalProperty, RecoversAllDurableEntriesAndOnlyAppendedEntries) {
+TEST(RedoLogProperty, RecoversAllDurableEntriesAndOnlyAppendedEntries) {
   const auto* only = std::getenv("UNDERSTUDY_SEED");
   const std::uint64_t first = only != nullptr ? std::strtoull(only, nullptr, 10) : 1;
   for (auto seed = first; seed <= (only != nullptr ? first : 500) && !HasFailure(); ++seed) {
     SCOPED_TRACE("UNDERSTUDY_SEED=" + std::to_string(seed));
-    random_journal_run{seed}.play();
+    random_redo_run{seed}.play();
   }
 }
 

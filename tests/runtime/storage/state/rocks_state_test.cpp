@@ -4,9 +4,9 @@
 #include "runtime/posix/live_disk.hpp"
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
+#include "tests/runtime/storage/state/state_contract.hpp"
 #include "tests/support/small_disk.hpp"
 #include "tests/support/temporary_directory.hpp"
-#include "tests/runtime/storage/state/state_contract.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

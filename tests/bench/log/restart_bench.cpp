@@ -18,6 +18,7 @@
 namespace {
 
 using namespace understudy;
+using namespace understudy::raft;
 
 class no_log final : public log_sink {
  public:
@@ -140,7 +141,7 @@ class bench {
   std::shared_ptr<test::manual_executor> jobs_ = std::make_shared<test::manual_executor>();
   std::shared_ptr<test::manual_clock> time_ = std::make_shared<test::manual_clock>();
   understudy::ports ports_;
-  group_limits limits_;
+  raft::group_limits limits_;
 };
 
 }  // namespace

@@ -1,8 +1,8 @@
 // Tests that execute() rejects every kind of write to a record of another partition, stops a
 // handler at its limits, and tells bugs in handlers from rejections and from malformed requests.
 #include "messages/text.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/service/hidden_keys.hpp"
-#include "runtime/node/execute.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/service/map_view.hpp"

@@ -1,7 +1,7 @@
-#include "runtime/node/execute.hpp"
+#include "runtime/service/execute.hpp"
 
-#include "runtime/service/hidden_keys.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/service/unknown_fields.hpp"
 #include "runtime/storage/state/state.hpp"

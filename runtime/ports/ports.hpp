@@ -1,0 +1,37 @@
+#pragma once
+/// The set of ports that a node runs on.
+
+#include "runtime/ports/busy_heartbeat.hpp"
+#include "runtime/ports/clock.hpp"
+#include "runtime/ports/disk.hpp"
+#include "runtime/ports/executor.hpp"
+#include "runtime/ports/log_sink.hpp"
+#include "runtime/ports/network.hpp"
+#include "runtime/ports/random.hpp"
+
+#include <memory>
+
+namespace understudy {
+
+/// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
+/// operating system. The simulator substitutes deterministic implementations that inject faults.
+struct ports {
+  /// Provides monotonic time, wall-clock time and timers.
+  std::shared_ptr<understudy::clock> clock;
+  /// Provides random numbers, which are not cryptographically secure.
+  std::shared_ptr<random_source> random;
+  /// Provides the files in the node's data directory. All calls block.
+  std::shared_ptr<understudy::disk> disk;
+  /// Runs blocking jobs, such as disk I/O, outside the actors' thread.
+  std::shared_ptr<understudy::executor> executor;
+  /// Sends frames to other nodes.
+  std::shared_ptr<understudy::network> network;
+  /// Receives the node's log records and events.
+  std::shared_ptr<log_sink> log;
+  /// Keeps other nodes from suspecting this node during a long-running handler. The default
+  /// implementation sends nothing.
+  std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
+      std::make_shared<understudy::busy_heartbeat>();
+};
+
+}  // namespace understudy

@@ -1,0 +1,39 @@
+# Programs that the tests start, beside those in apps/.
+understudy_schemas(TARGET tally_schemas FILES actors/tally.capnp)
+understudy_test_program(courier SOURCES actors/courier_main.cpp LINK understudy::app courier_schemas)
+understudy_test_program(router_echo SOURCES actors/echo_main.cpp LINK understudy::app router_test_schemas)
+understudy_test_program(singleton_desk SOURCES actors/desk_main.cpp LINK understudy::app singleton_test_schemas)
+understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app tally_schemas)
+understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK understudy::app understudy::kv_frontend)
+understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app record_counter_schemas)
+understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
+                        LINK understudy::app understudy::record_counter upgrade_schemas)
+
+# system_test(folder COST s PROGRAMS ... [LINK ...]) creates the program system_FOLDER_test.
+function(system_test folder)
+  understudy_test(system_${folder}_test LABEL cluster FOLDER ${folder} LINK understudy::app understudy::processes ${ARGN})
+endfunction()
+
+system_test(actors COST 65 PROGRAMS courier router_echo singleton_desk tally
+            LINK understudy::client router_test_schemas tally_schemas)
+system_test(commands COST 110 PROGRAMS balance counter guard kv lab wrong_clock LINK counter_schemas)
+system_test(elastic COST 170 PROGRAMS kv wrong_clock)
+system_test(limits COST 60 PROGRAMS crashing_kv kv slow_service)
+system_test(replication COST 130 PROGRAMS kv wrong_clock)
+understudy_test_run(system_leaderless_clients_test LABEL cluster COST 35 ENVIRONMENT UNDERSTUDY_COORDINATOR=client
+                    COMMAND system_replication_test --gtest_filter=Leaderless*:NodeWithoutReplica.*:Pipelines.*)
+system_test(security COST 40 PROGRAMS kv)
+system_test(storage COST 140 PROGRAMS failing_files kv)
+system_test(upgrade COST 190 PROGRAMS kv versioned_bank)
+system_test(namespaces LABEL net COST 100 PROGRAMS balance guard kv SOURCES ../support/network_namespaces.cpp)
+target_compile_definitions(system_namespaces_test PRIVATE PROGRAM_DIRECTORY="$<TARGET_FILE_DIR:kv>")
+
+if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT UNDERSTUDY_SANITIZE)
+  understudy_test_run(hardening_test LABEL unit
+                      COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/commands/hardening_test.sh $<TARGET_FILE:kv>)
+endif()
+understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
+
+foreach(folder dashboard determinism docs metrics package)
+  add_subdirectory(${folder})
+endforeach()

@@ -113,7 +113,7 @@ fuzz: deps
 
 mutants: deps
 	@cmake -S . -B $(BUILD)-mutants -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_MUTANTS=ON >/dev/null
-	@cmake --build $(BUILD)-mutants -j $(JOBS) --target leader_follower_sim_test leader_follower_rules_test simulated_cluster_test client_test loss_test log_test log_property_test multi_writer_test crdt_test leader_leader_test leaderless_test entity_test upgrade_test elastic_test
+	@cmake --build $(BUILD)-mutants -j $(JOBS) --target $$(tests/mutants/run.sh --programs)
 	@tests/mutants/run.sh $(BUILD)-mutants
 
 bench: build

@@ -23,6 +23,8 @@ endfunction()
 # the files *_main.cpp, and SOURCES. COST is the approximate running time of a long test, which ctest then starts early.
 function(understudy_test name)
   cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;FOLDER;COST" "SOURCES;LINK;PROGRAMS" ${ARGN})
+  set(sources)
+  set(allocator)
   if(arg_FOLDER)
     file(GLOB sources CONFIGURE_DEPENDS ${arg_FOLDER}/*.cpp)
     list(FILTER sources EXCLUDE REGEX "_main\\.cpp$")

@@ -34,7 +34,8 @@ namespace understudy {
 /// Limits on frames that are received from other processes.
 struct frame_limits {
   std::size_t bytes_max = 64u << 20;  ///< Maximum payload size of one frame.
-  int nesting_max = 32;               ///< Maximum depth of nested pointers in a message.
+  /// Maximum depth of nested pointers. Leaves room for the envelopes around a client's 32 levels.
+  int nesting_max = 64;
 };
 
 /// The routing information of a frame: the Cap'n Proto type id of the body, the sender, the

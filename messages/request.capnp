@@ -98,13 +98,13 @@ struct Request {
   # If true, the reply is cached for retries even if the request is read-only. Needed when a later
   # request of the batch changes the records that this request reads: re-executing the read after a
   # failover would expose that later change.
-  idempotencyUser @7 :UInt32;
-  # A hash of the name of the user whose share of the cache holds the idempotency key. 0 for the
-  # program's own actors.
+  user @7 :UInt32;
+  # A hash of the name of the client's user, or 0 for the program's own actors. Each user has a share
+  # of the event loop, of the reserves of full buffers, and of the cache of idempotency keys.
   flow @8 :UInt32;
   lane @9 :UInt16;
-  # While requests wait for a busy node, flows take turns, and so do the lanes of a flow. Only the
-  # requests of one lane keep their order. Clients with different addresses have different lanes.
+  # While requests wait for a busy node, users take turns, as do the flows of a user and the lanes of
+  # a flow. Only a lane keeps its order. Clients with different addresses have different lanes.
   caller @10 :UInt64;
   # Identifies a client outside the cluster among the callers at the sending node; see
   # CancelRequests. 0 for a request of an actor.

@@ -63,7 +63,6 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       fill(i, request);
       request.setSequence(batch.first().value + i);
       request.setIdempotencyKey(options.idempotency_key);
-      request.setIdempotencyUser(options.idempotency_user);
       request.setIfMatch(options.if_match);
     }
   };

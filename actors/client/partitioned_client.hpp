@@ -40,14 +40,21 @@ log_index index_of_token(log_index tagged);
 /// Tells a busy node whose request this is, so that the node can let its clients take turns. The
 /// members set the fields of the same names in message::Request.
 struct request_flow {
-  std::uint32_t flow = 0;  ///< Usually a hash of the user and the request type.
+  std::uint32_t user = 0;  ///< The result of user_of(), or 0 for an actor.
+  std::uint32_t flow = 0;  ///< Usually a hash of the request type.
   std::uint16_t lane = 0;  ///< The connection or the key. Only a lane keeps its order.
-  bool joins_previous =
-      false;                 ///< If true, no other request runs between the previous and this one.
+  /// If true, no other request runs between the previous request and this one.
+  bool joins_previous = false;
   std::uint64_t caller = 0;  ///< The id for partitioned_client::cancel(), or 0 for an actor.
+
+  /// Returns the value of `user` for the user `name`. Never 0.
+  static std::uint32_t user_of(std::string_view name) {
+    return static_cast<std::uint32_t>(actor_key_of(name).value) | 1;
+  }
 
   /// Sets the fields of `request`.
   void write_to(message::Request::Builder request) const {
+    request.setUser(user);
     request.setFlow(flow);
     request.setLane(lane);
     request.setJoinsPrevious(joins_previous);

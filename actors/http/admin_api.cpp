@@ -74,7 +74,6 @@ result<submit_options> parse_submit_options(const http_request& request) {
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
     // Each user has separate keys, so that no user can fetch or block the reply of another user.
     options.idempotency_key = idempotency_key_of(request.client, key);
-    options.idempotency_user = static_cast<std::uint32_t>(key_hash(request.client.user)) | 1;
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);

@@ -32,7 +32,21 @@ http_headers headers_of(const call_outcome& outcome) {
   return headers;
 }
 
-http_response response_of(const call_outcome& outcome, capnp::StructSchema reply) {
+/// Returns the response to a request whose reply the node has no memory to convert.
+http_response unconverted_response(bool is_read_only, const std::string& cause) {
+  const auto text = cause + ": ask for less data at a time";
+  return is_read_only ? rejected_response(message::Reason::OVERLOADED, text)
+                      : unknown_response("the request was executed, but " + text);
+}
+
+/// Returns the size of the largest JSON reply. Replies are converted one at a time.
+std::size_t json_reply_bytes_max(const node_context& node) {
+  return node.memory ? std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20)
+                     : SIZE_MAX;
+}
+
+http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
+                          std::size_t bytes_max) {
   switch (outcome.kind) {
     case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
     case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
@@ -42,23 +56,12 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
   if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
     return {404, R"({"error":"the entity does not exist","exists":false})", "application/json",
             headers_of(outcome)};
-  return {.body = to_json(reader.getRoot<capnp::DynamicStruct>(reply)),
-          .headers = headers_of(outcome)};
-}
-
-/// Estimates the size of `reply` as JSON, in which a byte that is not printable takes up to six.
-std::size_t json_bytes_of(std::string_view reply) {
-  const auto is_escaped = [](char c) { return static_cast<signed char>(c) < ' '; };
-  return reply.size() + 5 * static_cast<std::size_t>(std::ranges::count_if(reply, is_escaped));
-}
-
-/// Returns the outcome of a request whose reply the node has no memory to convert.
-call_outcome unconverted_outcome(bool is_read_only) {
-  const std::string cause =
-      "the JSON replies at this node would exceed their limit, an eighth of memory_max: ask for "
-      "less data at a time";
-  if (is_read_only) return {outcome_kind::rejected, message::Reason::OVERLOADED, cause};
-  return {outcome_kind::unknown, message::Reason::NONE, "the request was executed, but " + cause};
+  auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
+  if (!json)
+    return unconverted_response(is_read_only, "the JSON reply would exceed its limit of " +
+                                                  mebibytes_text(bytes_max) +
+                                                  ", which follows memory_max");
+  return {.body = std::move(*json), .headers = headers_of(outcome)};
 }
 
 struct parsed_call {
@@ -118,7 +121,7 @@ std::optional<http_response> check_keys(const call_target& target, capnp::Messag
   return access.refuse("access to all keys that the request may touch");
 }
 
-/// Returns a flow for each pair of a user and a request type, with a lane for each key.
+/// Returns a flow for each request type, with a lane for each key.
 request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
                      const http_access& access, std::uint64_t caller) {
   std::uint64_t lane = 0;
@@ -131,8 +134,8 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
     } catch (...) {  // The handler reports the invalid request.
     }
   }
-  return {.flow = static_cast<std::uint32_t>(actor_key_of(access.user_name()).value ^
-                                             counted_type_of(target)),
+  return {.user = request_flow::user_of(access.user_name()),
+          .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .lane = static_cast<std::uint16_t>(lane),
           .caller = caller};
 }
@@ -212,9 +215,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     bool is_read_only = false;
     std::shared_ptr<void> reservation = {};  ///< The memory for converting a large reply.
 
-    void respond() const {
+    void respond(std::size_t bytes_max) const {
       const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
-      reply.send(is_refused ? reader->refuse("the role write") : response_of(outcome, schema));
+      reply.send(is_refused ? reader->refuse("the role write")
+                            : response_of(outcome, schema, is_read_only, bytes_max));
     }
   };
 
@@ -224,12 +228,17 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     auto done = std::move(calls_[index]);
     done.outcome = std::move(outcome);
     if (done.outcome.reply.size() > small_message_bytes_max && node_->memory) {
-      done.reservation = node_->memory->reserve_for_conversion(json_bytes_of(done.outcome.reply));
-      if (!done.reservation) std::exchange(done.outcome, unconverted_outcome(done.is_read_only));
+      done.reservation = node_->memory->reserve_for_conversion(done.outcome.reply.size());
+      if (!done.reservation)
+        return done.reply.send(unconverted_response(
+            done.is_read_only,
+            "the JSON replies at this node would exceed their limit, an eighth of memory_max"));
     }
     if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max)
       return http_reply{done.reply}.convert_on_worker(
-          bytes, [large = std::move(done)] { large.respond(); });
+          bytes, [large = std::move(done), bytes_max = json_reply_bytes_max(*node_)] {
+            large.respond(bytes_max);
+          });
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
     completed_.push_back(std::move(done));
@@ -237,14 +246,15 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
   void send_completed() {
     const auto any_reply = completed_.front().reply;
-    any_reply.run_on_socket_thread([completed = std::exchange(completed_, {})] {
-      for (const auto& each : completed) each.reply.run([&] { each.respond(); });
-    });
+    any_reply.run_on_socket_thread(
+        [completed = std::exchange(completed_, {}), bytes_max = json_reply_bytes_max(*node_)] {
+          for (const auto& each : completed) each.reply.run([&] { each.respond(bytes_max); });
+        });
   }
 
   node_ptr node_;
   std::string service_;
-  caf::actor proxy_;
+  caf::actor gateway_;
   std::vector<execute_request> requests_;
   std::vector<call> calls_;      ///< One element per request, in the same order.
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().

@@ -17,8 +17,7 @@ std::shared_ptr<const user> http_access::rights() const {
 bool http_access::restrict_to_role(submit_options& options, bool is_replicated) const {
   if (rights()->role >= user_role::write) return true;
   options.read_only = true;
-  options.idempotency_key = options.idempotency_user =
-      0;  // A read needs no entry in the reply cache.
+  options.idempotency_key = 0;  // A read needs no entry in the reply cache.
   return is_replicated;
 }
 

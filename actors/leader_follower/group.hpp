@@ -26,8 +26,8 @@ namespace understudy::raft {
 struct group_limits {
   std::size_t window_bytes = 4u << 20;  ///< Maximum unacknowledged bytes in flight to one follower.
   std::size_t append_bytes = 1u << 20;  ///< Maximum bytes of entries in one append request.
-  /// Maximum bytes of uncommitted entries. Beyond this limit, the leader rejects requests as
-  /// overloaded.
+  /// Maximum bytes of uncommitted entries. Beyond this limit, the leader rejects large
+  /// writes as overloaded.
   std::size_t uncommitted_bytes = 64u << 20;
   /// Bytes of applied entries that trigger a snapshot. If the previous snapshot is larger, the size
   /// of that snapshot is the threshold instead.

@@ -105,8 +105,7 @@ void handle_submit_batch(leader_actor* self, const frame& encoded, const sender&
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,
                          const sender& from) {
   auto& s = self->state;
-  const auto limits = s.pipeline.current_limits();
-  if (limits.stopping || limits.is_overloaded()) return;  // The client will retry.
+  if (s.pipeline.current_limits().stopping) return;  // The client will retry.
   s.pipeline.enqueue_reply(
       s.batch->open_session(request, from, self->epoch(), self->log().last_index().next()));
 }

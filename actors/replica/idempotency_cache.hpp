@@ -26,7 +26,7 @@ class idempotency_cache {
   static constexpr std::size_t result_bytes_min = 128;
 
   struct entry {
-    std::uint32_t user = 0;  ///< See message::Request::idempotencyUser.
+    std::uint32_t user = 0;  ///< See message::Request::user.
     std::uint64_t time = 0;  ///< The logical time of the execution, such as a log index.
     std::size_t bytes = 0;   ///< The size of the result.
     Result result;

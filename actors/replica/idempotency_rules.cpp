@@ -11,7 +11,7 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
   if (request.getIdempotencyKey() == 0) return 0;
   std::string scope;
   put_u64(scope, request.getIdempotencyKey());
-  put_u32(scope, request.getIdempotencyUser());
+  put_u32(scope, request.getUser());
   const auto add = [&scope](std::string_view part) {
     put_u64(scope, part.size());
     scope += part;

@@ -24,13 +24,20 @@ inline std::size_t request_bytes_max(const node_context& node, std::size_t frame
   return node.memory ? node.memory->request_bytes(fitting) : fitting;
 }
 
-/// Returns request_limits::reply_room for a request whose batch has `batch_bytes` of replies so
-/// far.
-inline std::size_t reply_room(const node_context& node, std::size_t batch_bytes) {
-  return node.memory ? node.memory->reply_room(batch_bytes) : SIZE_MAX;
+/// Calls execute(), with the room for the reply that `node` has at the moment. The other replies to
+/// the same batch have `batch_bytes` so far.
+inline execution_result execute_within_memory(const service& target,
+                                              message::Request::Reader request,
+                                              record_view& records, const node_context& node,
+                                              request_limits limits, std::size_t batch_bytes) {
+  if (node.memory) limits.reply_room = node.memory->reply_room(request.getUser(), batch_bytes);
+  auto result = execute(target, request, records, node, limits);
+  if (limits.reply_room != SIZE_MAX)
+    node.memory->use_reply_reserve(request.getUser(), result.reply.size());
+  return result;
 }
 
-/// Returns `replies`, which reduce the reply_room() of `node` until they are delivered.
+/// Returns `replies`, which reduce the room for further replies at `node` until they are delivered.
 inline std::vector<frame> track_replies(const node_context& node, std::vector<frame> replies) {
   if (node.memory) node.memory->track_replies(replies);
   return replies;

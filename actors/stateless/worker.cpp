@@ -147,9 +147,8 @@ reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader
                                                         std::size_t batch_reply_bytes) {
   no_records records{node().cluster_time_ms()};
   auto executed = handler_times_.run([&] {
-    return understudy::execute(
-        service_, request, records, node(),
-        {.bytes_max = request_bytes_, .reply_room = reply_room(node(), batch_reply_bytes)});
+    return execute_within_memory(service_, request, records, node(), {request_bytes_},
+                                 batch_reply_bytes);
   });
   if (executed.error)
     return rejected_reply(executed.error->reason, std::move(executed.error->text));

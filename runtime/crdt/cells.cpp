@@ -213,6 +213,14 @@ cell& cell_map::get_or_insert(std::string_view id) {
   return it != cells_.end() && it->id == id ? *it : *cells_.insert(it, cell{id});
 }
 
+void cell_map::insert_missing(const std::vector<std::string_view>& ids) {
+  std::vector<cell> added;
+  for (const auto id : ids)
+    if (find(id) == nullptr) added.push_back({id});
+  const auto middle = cells_.insert(cells_.end(), added.begin(), added.end());
+  std::ranges::inplace_merge(cells_, middle, {}, &cell::id);
+}
+
 void cell_map::drop_empty() {
   std::erase_if(cells_, [](const cell& each) { return each.empty(); });
 }
@@ -221,6 +229,7 @@ void cell_map::apply(const cell_delta& delta, const entry& writer_entry, std::ui
                      const tag_resolver& dot_of) {
   if (delta.resets_all)
     for (auto& each : cells_) remove_observed_siblings(each, writer_entry, dot_of);
+  if (delta.changes.size() > 2) insert_missing(ids_of(delta.changes));
   for (const auto& change : delta.changes)
     apply_change(get_or_insert(change.id), change, writer_entry, tag, dot_of);
   drop_empty();

@@ -153,6 +153,14 @@ std::vector<write_effect> effects_of(const change& record_change);
 /// path.
 bool paths_overlap(std::string_view path, std::string_view other);
 
+/// Returns the ids of cells or of cell changes.
+template <class Cell>
+std::vector<std::string_view> ids_of(const std::vector<Cell>& cells) {
+  std::vector<std::string_view> ids;
+  for (const auto& each : cells) ids.push_back(each.id);
+  return ids;
+}
+
 /// The cells of one record. Cell ids and values point into the bytes that the cells were decoded
 /// from.
 class cell_map {
@@ -166,6 +174,9 @@ class cell_map {
   /// Returns the cell with this id, inserting an empty cell if necessary. drop_empty() removes the
   /// cell again if the cell stays empty.
   cell& get_or_insert(std::string_view id);
+  /// Inserts an empty cell for each of the sorted `ids` that has none. Takes linear time, whereas
+  /// get_or_insert() would move the following cells once for each id.
+  void insert_missing(const std::vector<std::string_view>& ids);
   void drop_empty();
 
   /// Calls visit(std::uint64_t& tag) for each sibling and each counter contribution.

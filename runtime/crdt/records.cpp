@@ -511,7 +511,7 @@ void record_store::merge_record(std::string_view key, cell_map& remote,
           reset_contribution(side->get_or_insert(location.cell), {location.origin, reset.until},
                              reset.total, dot_of);
       });
-  for (const auto& each : remote.items()) (void)local.get_or_insert(each.id);
+  local.insert_missing(ids_of(remote.items()));
   for (auto& each : local.items()) {
     const auto* remote_cell = remote.find(each.id);
     merge_cell(key, each, remote_cell == nullptr ? cell{each.id} : *remote_cell, remote_seen);

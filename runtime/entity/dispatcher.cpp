@@ -231,7 +231,11 @@ dispatcher::prepared_message dispatcher::prepare(const detail::receiver_info& se
   if (prepared.is_timer()) {
     detail::check_timer(sender, outgoing);
   } else {
-    prepared.to = host_.locate(outgoing.receiver_class);
+    try {
+      prepared.to = host_.locate(outgoing.receiver_class);
+    } catch (const rejected& unregistered) {
+      throw std::logic_error{unregistered.what()};  // A bug of the program, not a business rule.
+    }
     if (!prepared.is_effect()) {
       detail::check_entity_key(outgoing.key);
       prepared.partition =

@@ -7,6 +7,7 @@
 #include <kj/encoding.h>
 
 #include <algorithm>
+#include <stdexcept>
 
 namespace understudy::detail {
 
@@ -49,13 +50,15 @@ void check_result_size(const handler_info& handler, invocation& run, std::size_t
 
 void check_timer(const receiver_info& entity, const outgoing_message& timer) {
   if (entity.find(timer.type.getProto().getId()) == nullptr)
-    throw rejected{entity.name + " uses a timer for " + timer.type.getShortDisplayName().cStr() +
-                   ", but does not list that type in `messages`"};
+    throw std::logic_error{entity.name + " uses a timer for " +
+                           timer.type.getShortDisplayName().cStr() +
+                           ", but does not list that type in `messages`"};
   constexpr std::int64_t plausible_ms_min = 100'000'000'000;  // In the year 1973.
   if (timer.body && timer.due_ms < plausible_ms_min)
-    throw rejected{entity.name + " sets a timer for the time " + std::to_string(timer.due_ms) +
-                   ", which lies decades in the past: pass a time of now_ms(), or a delay such as "
-                   "std::chrono::seconds{5}"};
+    throw std::logic_error{
+        entity.name + " sets a timer for the time " + std::to_string(timer.due_ms) +
+        ", which lies decades in the past: pass a time of now_ms(), or a delay such as "
+        "std::chrono::seconds{5}"};
   if (timer.key.size() > entity_key_bytes_max)
     throw rejected{"the name of a timer has more than " + std::to_string(entity_key_bytes_max) +
                    " bytes"};

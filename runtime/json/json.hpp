@@ -10,6 +10,7 @@
 
 #include <capnp/dynamic.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -19,6 +20,10 @@ namespace understudy {
 /// type. With HasMode::NON_DEFAULT, omits the fields that have their defaults.
 std::string to_json(capnp::DynamicStruct::Reader value,
                     capnp::HasMode written = capnp::HasMode::NON_NULL);
+/// Encodes a struct like to_json(), but stops and returns nullopt as soon as the result exceeds
+/// `bytes_max`. JSON can be 48 times as large as the struct.
+std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
+                                           std::size_t bytes_max);
 /// Encodes `text` as a quoted JSON string. Replaces each byte that is not valid UTF-8 by U+FFFD.
 std::string to_json(std::string_view text);
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include <cmath>
 #include <vector>
 
 namespace understudy {
@@ -121,7 +122,11 @@ void json_document::append_excerpt(std::size_t position, std::string& out) const
   switch (found.type) {
     case kind::null: out += "null"; return;
     case kind::boolean: out += found.boolean ? "true" : "false"; return;
-    case kind::number: out += fmt::format("{}", found.number); return;
+    case kind::number:
+      // The parser has rounded such a number.
+      if (std::abs(found.number) >= 0x1p53 && std::abs(found.number) < 0x1p64) out += "about ";
+      out += fmt::format("{}", found.number);
+      return;
     case kind::string: out += to_json(string(position).substr(0, 2 * excerpt_bytes_max)); return;
     case kind::array:
     case kind::object: break;

@@ -19,14 +19,18 @@ bool needs_no_escape(char c) {
   return c >= ' ' && c <= '~' && c != '"' && c != '\\';
 }
 
+struct json_too_large {};
+
 /// Also escapes the control characters that JSON allows, so that a terminal can show the output.
-void append_string(std::string_view text, std::string& out) {
+void append_string(std::string_view text, std::string& out, std::size_t bytes_max = SIZE_MAX) {
   constexpr std::string_view escaped = "\"\\\b\f\n\r\t";
   constexpr std::string_view letters = "\"\\bfnrt";
+  if (text.size() >= 4096) out.reserve(out.size() + text.size() + 256);
   out += '"';
   for (;;) {
     const auto plain = std::ranges::find_if_not(text, needs_no_escape);
     out.append(text.begin(), plain);
+    if (out.size() > bytes_max) throw json_too_large{};
     text = {plain, text.end()};
     if (text.empty()) break;
     const auto next = first_character(text);
@@ -45,7 +49,8 @@ void append_string(std::string_view text, std::string& out) {
 
 class json_encoder {
  public:
-  explicit json_encoder(capnp::HasMode written) : written_(written) {}
+  json_encoder(capnp::HasMode written, std::size_t bytes_max)
+      : written_(written), bytes_max_(bytes_max) {}
 
   std::string encode(capnp::DynamicStruct::Reader value) && {
     write_struct(value, 1);
@@ -97,6 +102,7 @@ class json_encoder {
   void write_value(const capnp::DynamicValue::Reader& value, data_encoding encoding,
                    std::size_t depth) {
     using type = capnp::DynamicValue;
+    check_size();
     switch (value.getType()) {
       case type::VOID: out_ += "null"; return;
       case type::BOOL: out_ += value.as<bool>() ? "true" : "false"; return;
@@ -134,9 +140,10 @@ class json_encoder {
       return append_string(kj::encodeBase64(bytes).cStr(), out_);
     if (encoding == data_encoding::hex) return append_string(kj::encodeHex(bytes).cStr(), out_);
     const std::string_view text{bytes.asChars().begin(), bytes.size()};
-    if (is_utf8(text)) return append_string(text, out_);
+    if (is_utf8(text)) return append_string(text, out_, bytes_max_);
     out_ += '[';
     for (const unsigned each : bytes) {
+      check_size();
       write_integer(each);
       out_ += ',';
     }
@@ -159,14 +166,26 @@ class json_encoder {
     out_ += ']';
   }
 
+  void check_size() const {
+    if (out_.size() > bytes_max_) throw json_too_large{};
+  }
+
   capnp::HasMode written_;
+  std::size_t bytes_max_;
   std::string out_;
 };
 
 }  // namespace
 
 std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written) {
-  return json_encoder{written}.encode(value);
+  return json_encoder{written, SIZE_MAX}.encode(value);
+}
+
+std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
+                                           std::size_t bytes_max) try {
+  return json_encoder{capnp::HasMode::NON_NULL, bytes_max}.encode(value);
+} catch (const json_too_large&) {
+  return std::nullopt;
 }
 
 std::string to_json(std::string_view text) {

@@ -168,16 +168,22 @@ void memory_limit::track_replies(const std::vector<frame>& replies) {
   if (std::ranges::any_of(replies, is_large)) release_delivered_replies();
   for (const auto& each : replies) {
     if (!is_large(each)) continue;
-    replies_.push_back(each);
+    replies_.emplace_back(each, next_reply_ticket_++);
     reply_bytes_ += each.size();
   }
 }
 
-std::size_t memory_limit::reply_room(std::size_t batch_bytes) {
+std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes) {
   const auto bytes_max = sample_.limit / 16;
   if (reply_bytes_ + batch_bytes >= bytes_max) release_delivered_replies();
   const auto held = reply_bytes_ + batch_bytes;
-  return held < bytes_max ? SIZE_MAX : held < 2 * bytes_max ? small_reply_bytes : tiny_reply_bytes;
+  if (held < bytes_max) return SIZE_MAX;
+  return std::max(reply_reserve_.room(user, bytes_max),
+                  held < 2 * bytes_max ? small_reply_bytes : tiny_reply_bytes);
+}
+
+void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
+  if (bytes > small_reply_bytes) reply_reserve_.add(user, bytes, next_reply_ticket_);
 }
 
 std::shared_ptr<void> memory_limit::reserve_for_conversion(std::size_t bytes) {
@@ -187,8 +193,10 @@ std::shared_ptr<void> memory_limit::reserve_for_conversion(std::size_t bytes) {
 }
 
 void memory_limit::release_delivered_replies() {
-  std::erase_if(replies_, [this](const frame& each) {
+  std::erase_if(replies_, [this](const auto& tracked) {
+    const auto& [each, ticket] = tracked;
     if (each.is_shared()) return false;
+    reply_reserve_.release(ticket, ticket);
     reply_bytes_ -= each.size();
     return true;
   });

@@ -13,6 +13,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/ids.hpp"
+#include "runtime/node/user_reserve.hpp"
 #include "runtime/ports/memory_probe.hpp"
 
 #include <atomic>
@@ -106,12 +107,15 @@ class memory_limit {
 
   /// Counts the large frames among `replies` until their receiver or the link has released them.
   void track_replies(const std::vector<frame>& replies);
-  /// Returns the size of the largest reply that a handler may build now. `batch_bytes` is the size
-  /// of the replies that are not tracked yet. Once all replies together take a sixteenth of the
-  /// limit, only small replies fit, so that other clients are still served.
-  std::size_t reply_room(std::size_t batch_bytes);
-  /// Reserves `bytes` for converting a reply on another thread, until the result is destroyed.
-  /// Returns null if all reservations together would exceed an eighth of the limit.
+  /// Returns the size of the largest reply that a handler may build for `user` now. `batch_bytes`
+  /// is the size of the replies that are not tracked yet. Once all replies together take a
+  /// sixteenth of the limit, the result is the user's room in a reserve.
+  std::size_t reply_room(std::uint32_t user, std::size_t batch_bytes);
+  /// Counts a reply against the reserve, until the frames of the next track_replies() are released.
+  /// Call if reply_room() was less than SIZE_MAX.
+  void use_reply_reserve(std::uint32_t user, std::size_t bytes);
+  /// Reserves `bytes` for a reply that waits for its conversion on another thread, until the result
+  /// is destroyed. Returns null if all reservations together would exceed an eighth of the limit.
   std::shared_ptr<void> reserve_for_conversion(std::size_t bytes);
 
  private:
@@ -131,7 +135,10 @@ class memory_limit {
   memory_sample sample_;
   std::uint64_t unmeasured_bytes_ = 0;  ///< The bytes of the writes since the latest measurement.
   std::vector<peer_memory> peers_;
-  std::vector<frame> replies_;
+  /// The large frames, each with its ticket in `reply_reserve_`.
+  std::vector<std::pair<frame, std::uint64_t>> replies_;
+  user_reserve reply_reserve_;
+  std::uint64_t next_reply_ticket_ = 0;
   std::size_t reply_bytes_ = 0;  ///< The total size of `replies_`.
   std::shared_ptr<std::atomic<std::size_t>> conversion_bytes_ =
       std::make_shared<std::atomic<std::size_t>>(0);

@@ -4,6 +4,7 @@
 #include <bit>
 #include <csignal>
 #include <cstdlib>
+#include <ctime>
 #include <string>
 #include <utility>
 
@@ -24,6 +25,13 @@ constexpr unsigned checks_until_signal = 4;
 /// The checks after which the process exits without the signal, which process 1 of a container
 /// ignores once the crash ledger has handled it.
 constexpr unsigned checks_until_exit = 100;
+
+duration cpu_time_of(pthread_t thread) {
+  clockid_t id{};
+  timespec time{};
+  if (::pthread_getcpuclockid(thread, &id) != 0 || ::clock_gettime(id, &time) != 0) return {};
+  return std::chrono::seconds{time.tv_sec} + std::chrono::nanoseconds{time.tv_nsec};
+}
 
 milliseconds to_ms(duration d) {
   return std::chrono::duration_cast<milliseconds>(d);
@@ -62,15 +70,17 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
     const auto* label = current_handler_.load(std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_acquire);
     if (before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before)
-      return {before, label, now, now};
+      return {before, label, now, now, {}, label ? cpu_time_of(loop_thread_.load()) : duration{}};
   }
 }
 
 void stall_detector::check_slow_handler(const node_context& node, time_point now) {
   const auto current = sample_handler(now);
   if (current.sequence == sample_.sequence) {
+    // A read from a cache waits for no disk, so only the time without CPU use is excused.
+    const auto computed = current.cpu_time - std::exchange(sample_.cpu_time, current.cpu_time);
     if (current.label != nullptr && *is_loop_reading_disk_.load())
-      sample_.disk_wait += now - sample_.last_seen;
+      sample_.disk_wait += std::max(now - sample_.last_seen - computed, duration{});
     sample_.last_seen = now;
     return;
   }

@@ -66,6 +66,7 @@ class stall_detector {
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
     duration disk_wait{};   ///< The part of length() in which the handler waited for the disk.
+    duration cpu_time{};    ///< The CPU time of the event loop's thread at `last_seen`.
     /// The number of checks since the handler has exceeded the stall timeout.
     unsigned overdue_checks = 0;
     duration length() const { return last_seen - first_seen; }

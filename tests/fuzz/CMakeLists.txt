@@ -94,7 +94,8 @@ fuzz_target(crdt
                     runtime/crdt/records.cpp runtime/crdt/version_vector.cpp
                     runtime/crdt/reset_log.cpp runtime/crdt/absent_revisions.cpp messages/memory.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
-                    runtime/storage/state/record_heap.cpp
+                    runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
+                    runtime/storage/state/keyed_hash.cpp
             LIBRARIES -lxxhash)
 fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live

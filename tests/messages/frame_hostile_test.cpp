@@ -91,8 +91,8 @@ TEST(HostileFrame, MustNotNestTooDeeply) {
     words.push_back(0);
     return payload_with_body(struct_pointer(0, 0, 1), words);
   };
-  EXPECT_EQ(decoded(nested(20)), frame_error::none);
-  EXPECT_EQ(decoded(nested(40)), frame_error::malformed);
+  EXPECT_EQ(decoded(nested(45)), frame_error::none) << "a client's 32 levels, and the envelopes";
+  EXPECT_EQ(decoded(nested(70)), frame_error::malformed);
   EXPECT_EQ(decoded(nested(1'000'000)), frame_error::malformed);
 }
 

@@ -62,9 +62,9 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
   const auto& group = self->group();
   read_view<Base> view{base, now_ms, group.partition};
   auto outcome = group.handler_times.run([&] {
-    return understudy::execute(group.service, request, view, self->node(),
-                               {group.limits.request_bytes, /*read_only=*/true,
-                                reply_room(self->node(), batch_reply_bytes)});
+    return execute_within_memory(group.service, request, view, self->node(),
+                                 {group.limits.request_bytes, /*read_only=*/true},
+                                 batch_reply_bytes);
   });
   if (outcome.error)
     return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text));

@@ -37,7 +37,7 @@ constexpr bool is_idempotency_session(session_id session) {
 struct idempotent_outcome {
   static constexpr request_sequence sequence{1};  ///< The sequence number of the outcome.
 
-  std::uint32_t user = 0;         ///< See message::Request::idempotencyUser.
+  std::uint32_t user = 0;         ///< See message::Request::user.
   std::uint64_t fingerprint = 0;  ///< Tells a retry from a different request with the same key.
   std::string_view reply = {};    ///< See kept_reply().
 

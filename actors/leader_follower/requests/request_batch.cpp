@@ -17,6 +17,9 @@ namespace understudy::raft {
 namespace {
 
 constexpr std::uint64_t sessions_per_batch_max = 0xffff;
+constexpr const char* backlog_full_text =
+    "the writes that wait for their commit have reached their limit, a sixteenth of memory_max: "
+    "send fewer large writes at a time";
 
 /// Returns a hash of the request's type and body. See idempotent_outcome::fingerprint.
 std::uint64_t fingerprint_of(message::Request::Reader request) try {
@@ -85,8 +88,14 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
     uncommitted_.add(session_update{session, first_open}, next_index);
   // The state that the requests observed must be committed before the leader replies.
   const bool observed_state = std::ranges::any_of(replies, observes_state);
+  // So must the writes of earlier slices. Suppose a pipeline writes x and then reads y, and the
+  // leader loses the write. The client repeats it at the next leader, and must repeat the read
+  // after it.
+  auto& earlier = slice.progress.required_commit;
+  if (mutant(bug::slice_overtakes_write)) earlier = {};
   const auto required_commit =
-      observed_state ? required_commit_of(replies, next_index) : log_index{};
+      observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
+  earlier = std::max(earlier, required_commit);
   const bool writes = std::any_of(replies.begin(), replies.end(), [](auto& a) {
     return a.body_ref != nullptr || a.is_repeated_write;
   });
@@ -139,10 +148,6 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (refusal != nullptr) return reject(session, sequence, *refusal);
   if (auto cause = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
     return reject(session, sequence, std::move(*cause));
-  if (limits.is_overloaded())
-    return reject(
-        session, sequence,
-        {message::Reason::OVERLOADED, "too many requests are waiting to be committed, try again"});
   if (limits.replied_bytes >= limits.reply_bytes)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
   auto result = run_handler(session, request, next_index, limits, mode);
@@ -169,8 +174,7 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
   auto bytes =
-      idempotent_outcome{request.getIdempotencyUser(), fingerprint_of(request), kept_reply(reply)}
-          .encode();
+      idempotent_outcome{request.getUser(), fingerprint_of(request), kept_reply(reply)}.encode();
   bytes_ += bytes.size();
   uncommitted_.add(
       request_outcome{idempotency_session(key), idempotent_outcome::sequence, std::move(bytes)},
@@ -191,9 +195,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = group_.handler_times.run([&] {
-    return understudy::execute(
-        group_.service, request, view, node_,
-        {limits.request_bytes, limits.read_only, reply_room(node_, limits.replied_bytes)});
+    return execute_within_memory(group_.service, request, view, node_,
+                                 {limits.request_bytes, limits.read_only}, limits.replied_bytes);
   });
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
   if (limits.read_only && !view.is_read_only())
@@ -239,6 +242,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
   if (auto refused = check_memory(node_, view, request.getType(), stores_records(limits)))
     return reject(session, sequence, std::move(*refused));
+  if (limits.is_overloaded() && !use_backlog_reserve(request.getUser(), total_bytes, next_index))
+    return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
   if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
@@ -252,6 +257,16 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   ++outcomes_added_;
   return {sequence,   message::Outcome::DONE, message::Reason::NONE, {}, {}, stored_reply, {},
           etags.after};
+}
+
+bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
+                                        log_index next_index) {
+  constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
+  backlog_reserve_.release(0, uncommitted_.commit().value);
+  bytes += overhead_bytes;
+  if (bytes > backlog_reserve_.room(user, group_.limits.uncommitted_bytes)) return false;
+  backlog_reserve_.add(user, bytes, next_index.value);
+  return true;
 }
 
 std::size_t request_batch::outcome_count() const {

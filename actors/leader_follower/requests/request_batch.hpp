@@ -11,6 +11,7 @@
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
+#include "runtime/node/user_reserve.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <functional>
@@ -25,8 +26,8 @@ namespace understudy::raft {
 
 /// The resource limits and conditions under which the leader executes a batch.
 struct batch_limits {
-  /// Bytes of changes that the leader may still accept before more entries commit. At 0, all new
-  /// requests are rejected as overloaded.
+  /// Bytes of changes that the leader may still accept before more entries commit. At 0, writes
+  /// must fit into their user's part of a reserve (user_reserve.hpp).
   std::size_t available_bytes = 64u << 20;
   /// Size in bytes at which the leader finishes the log entry being built and starts the next.
   std::size_t entry_bytes = 16u << 20;
@@ -98,6 +99,9 @@ class request_batch {
   /// occupy in the entry's list of changes.
   std::pair<std::size_t, std::size_t> add_changes(std::vector<change> changes,
                                                   log_index next_index);
+  /// Returns true if a write of `bytes` fits into the reserve, and counts the write until its
+  /// commit.
+  bool use_backlog_reserve(std::uint32_t user, std::size_t bytes, log_index next_index);
   std::size_t outcome_count() const;
   std::int64_t now_ms() { return uncommitted_.clock().now_ms(*node_.ports.clock, *node_.clocks); }
 
@@ -108,6 +112,7 @@ class request_batch {
   /// Total number of request replies stored in log entries by this object.
   std::uint64_t outcomes_added_ = 0;
   std::uint64_t sessions_opened_ = 0;
+  user_reserve backlog_reserve_;  ///< The tickets are log indexes.
 };
 
 }  // namespace understudy::raft

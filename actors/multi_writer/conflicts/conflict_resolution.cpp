@@ -122,6 +122,24 @@ std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_wr
   return found;
 }
 
+/// Returns the indexes of the writes whose paths overlap `path`, in ascending order. One write can
+/// have thousands of paths, so only the two paths that contain others are compared with all.
+index_list writes_overlapping(std::string_view path,
+                              const std::map<std::string_view, index_list>& by_path) {
+  index_list found;
+  const auto add = [&](const auto& other) {
+    if (crdt::paths_overlap(other.first, path))
+      found.insert(found.end(), other.second.begin(), other.second.end());
+  };
+  if (path.empty() || path == crdt::lww_cell_id)
+    std::ranges::for_each(by_path, add);
+  else
+    for (const auto other : {std::string_view{}, crdt::lww_cell_id, path})
+      if (const auto at = by_path.find(other); at != by_path.end()) add(*at);
+  std::ranges::sort(found);
+  return found;
+}
+
 }  // namespace
 
 void sort_by_time(std::vector<concurrent_write>& writes) {
@@ -184,22 +202,18 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
                                          std::size_t count) {
-  std::set<std::string_view> paths;
-  for (std::size_t i = 0; i < count; ++i) paths.insert(writes[i].path);
+  std::map<std::string_view, index_list> by_path;
+  for (std::size_t i = 0; i < count; ++i) by_path[writes[i].path].push_back(i);
   std::vector<lost_write> lost;
   std::set<crdt::dot> reported;
-  for (const auto path : paths) {
+  for (const auto& each : by_path) {
+    const auto subset_indexes = writes_overlapping(each.first, by_path);
     std::vector<concurrent_write> subset;
-    index_list subset_indexes;
-    for (std::size_t i = 0; i < count; ++i) {
-      if (!crdt::paths_overlap(writes[i].path, path)) continue;
-      subset.push_back(writes[i]);
-      subset_indexes.push_back(i);
-    }
+    for (const auto i : subset_indexes) subset.push_back(writes[i]);
     const auto outcome = resolve_conflict(subset, subset.size());
     for (std::size_t i = 0; i < outcome.lost.size(); ++i)
       if (const auto& one = subset[outcome.lost[i]];
-          one.path == path && reported.insert(one.id).second)
+          one.each.first == path && reported.insert(one.id).second)
         lost.push_back(
             {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
   }

@@ -269,9 +269,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     return reject(reply, std::move(*refusal));
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = handler_times_.run([&] {
-    return understudy::execute(
-        group_.service, request, view, node_,
-        {bytes_max, batch.options.read_only, reply_room(node_, batch.replied_bytes)});
+    return execute_within_memory(group_.service, request, view, node_,
+                                 {bytes_max, batch.options.read_only}, batch.replied_bytes);
   });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
@@ -307,7 +306,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   idempotency.idempotency_key,
                                   idempotency.fingerprint,
                                   kept_reply(ran.reply),
-                                  request.getIdempotencyUser()};
+                                  request.getUser()};
   if (view.has_changes() && view.only_erases()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);

@@ -1,10 +1,11 @@
 #pragma once
-/// Orders the requests that wait for the event loop, by round robin on two levels (hierarchical
+/// Orders the requests that wait for the event loop, by round robin on three levels (hierarchical
 /// fair queuing). Pure: no actor, no clock.
 ///
-/// Flows take turns, and within a flow, lanes take turns. A lane is first in, first out. For
-/// example, the HTTP calls of one user and one request type form a flow, with one lane per key. A
-/// thousand slow calls then delay a call of another type, or to another key, by only one turn.
+/// Users take turns, the flows of a user take turns, and so do the lanes of a flow. A lane is first
+/// in, first out. For example, the HTTP calls of one request type form a flow, with one lane per
+/// key. A thousand slow calls then delay a call of another type, or to another key, by only one
+/// turn. A user who varies the types and keys gains nothing over other users.
 ///
 /// The queue also measures how fast each flow advances, and so estimates the wait of a new request.
 
@@ -35,6 +36,7 @@ struct request_run {
 };
 
 struct lane_id {
+  std::uint64_t user = 0;
   std::uint64_t flow = 0;
   std::uint64_t lane = 0;
 };
@@ -47,15 +49,17 @@ struct wait_estimate {
 
 class fair_queue {
  public:
-  bool empty() const { return flows_.empty(); }
+  bool empty() const { return root_.size == 0; }
   /// Appends `run`, which must not be empty, to a lane.
   void push(lane_id id, request_run run, time_point now);
   /// Returns the run whose first request is next. The queue must not be empty.
-  const request_run& front() const { return flows_.front().lanes.front().runs.front(); }
+  const request_run& front() const {
+    return root_.children.front().children.front().children.front().runs.front();
+  }
   /// Removes the first request of front(). At the end of a run, the next lane has its turn.
-  void pop();
-  /// Ends the turns of the flow and the lane that were served last. Call just before the next
-  /// slice, so that the flows that have arrived in the meantime go first.
+  void pop() { root_.pop(); }
+  /// Ends the turns of the user, the flow and the lane that were served last. Call just before the
+  /// next slice, so that the flows that have arrived in the meantime go first.
   void end_turn();
   /// Removes and returns the runs for which `matches` returns true. `matches` may change the
   /// members of a run, except for the positions.
@@ -64,26 +68,28 @@ class fair_queue {
   wait_estimate estimate(lane_id id, time_point now);
 
  private:
-  struct lane {
+  /// A user, a flow or a lane, or the root above the users.
+  struct branch {
     std::uint64_t id = 0;
-    std::list<request_run> runs = {};
-    std::size_t size = 0;  ///< The number of requests.
-    bool was_served = false;
-  };
-  struct flow {
-    std::uint64_t id = 0;
-    time_point created_at;
-    /// `served` requests have left the flow since `measured_since`. Older history fades out.
-    time_point measured_since;
+    time_point created_at = {};
+    /// `served` requests have left the branch since `measured_since`. Older history fades out.
+    time_point measured_since = {};
     double served = 0;
-    std::list<lane> lanes = {};  ///< In the order of their turns.
-    std::map<std::uint64_t, std::list<lane>::iterator> lanes_by_id = {};
     std::size_t size = 0;  ///< The number of requests.
     bool was_served = false;
+    std::list<branch> children = {};  ///< In the order of their turns. No child is empty.
+    std::map<std::uint64_t, std::list<branch>::iterator> children_by_id = {};
+    std::list<request_run> runs = {};  ///< Only a lane has runs.
+
+    /// Returns the child `child_id`, or null.
+    branch* find(std::uint64_t child_id);
+    void pass_turn();
+    void pop();
+    void extract_if(const std::function<bool(request_run&)>& matches,
+                    std::vector<request_run>& out);
   };
 
-  std::list<flow> flows_;  ///< In the order of their turns. No flow and no lane is empty.
-  std::map<std::uint64_t, std::list<flow>::iterator> flows_by_id_;
+  branch root_;
 };
 
 }  // namespace understudy

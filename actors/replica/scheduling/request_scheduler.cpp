@@ -124,7 +124,8 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
 }
 
 bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
-  return a.getFlow() == b.getFlow() && a.getLane() == b.getLane() && a.getCaller() == b.getCaller();
+  return a.getUser() == b.getUser() && a.getFlow() == b.getFlow() && a.getLane() == b.getLane() &&
+         a.getCaller() == b.getCaller();
 }
 
 }  // namespace
@@ -161,7 +162,8 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
     charge(node, now);
     position = slice.taken();
     if (position == 0 || (position == requests.size() && debt_ < slice_time)) return;
-    batch.progress = {true, slice.progress.reply_bytes};
+    batch.progress = slice.progress;
+    batch.progress.is_continued = true;
   }
   batch.number = ++batch_count_;
   batch.first_sequence = requests[0].getSequence();
@@ -215,7 +217,7 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
     request_run run{batch, position, position + 1, first.getCaller()};
     while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
     position = run.end;
-    const lane_id lane{first.getFlow(),
+    const lane_id lane{first.getUser(), first.getFlow(),
                        batch->client.node.value ^ batch->client.actor.value ^ first.getLane()};
     const auto [wait, backlog_age] = waiting_.estimate(lane, now);
     const bool is_standing = run.caller != 0 && backlog_age > standing_wait_max;
@@ -292,7 +294,8 @@ void request_scheduler::run_slice(fair_queue& source, duration length) {
     report_dropped(node, batch->encoded, "malformed");
   }
   charge(node, started_at);
-  batch->progress = {true, slice.progress.reply_bytes};
+  batch->progress = slice.progress;
+  batch->progress.is_continued = true;
   std::size_t count = slice.taken();
   if (drops_rest) {
     const auto is_rest = [&](const request_run& run) { return run.batch == batch; };

@@ -24,6 +24,8 @@ struct sliced_request {
 struct batch_progress {
   bool is_continued = false;    ///< True if the batch has had a slice before.
   std::size_t reply_bytes = 0;  ///< The size of the replies so far. The replica adds to the size.
+  /// The log index that must be committed before the replies so far are sent. Set by a Raft leader.
+  log_index required_commit = {};
 };
 
 class request_slice {

@@ -144,6 +144,8 @@ void redis_broker::run_iteration() {
 /// Flushes only between clients. Batches may overtake each other, so the commands of one client
 /// must stay in one batch.
 void redis_broker::process_clients(std::span<const client_id> ready) {
+  server_.local_turn = understudy::duration{std::chrono::milliseconds{5}} /
+                       std::max<std::ptrdiff_t>(std::ssize(ready), 1);
   std::size_t released = 0;
   const auto flush_up_to = [&](std::size_t end) {
     batcher_.flush();

@@ -34,9 +34,6 @@ struct submit_options {
   /// rejected with the reason `preconditionFailed` unless the records that the request modifies
   /// have this digest (see outcome::etag). 0 makes the write unconditional.
   std::uint64_t if_match = 0;
-  /// @internal Identifies the user who has chosen `idempotency_key`. Each user has separate keys,
-  ///   and a fair share of the reply cache.
-  std::uint32_t idempotency_user = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };

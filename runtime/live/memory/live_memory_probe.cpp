@@ -27,7 +27,7 @@ class live_memory_probe final : public memory_probe {
 
   memory_sample sample() override {
     const auto records = record_memory_bytes();
-    const auto resident = std::max(resident_bytes(), records);
+    const auto resident = last_resident_ = std::max(resident_bytes(), records);
     // Memory that the process has returned to the operating system cannot be reused.
     const auto held = resident - std::min(resident, resident_at_start_);
     records_peak_ = std::max(records, std::min(records_peak_, held));
@@ -37,7 +37,14 @@ class live_memory_probe final : public memory_probe {
 
   void set_scarce(bool is_scarce) override {
     if (std::exchange(is_scarce_, is_scarce) != is_scarce) retain_freed_memory(!is_scarce);
-    trim_allocator_if_due();
+    // Large requests can allocate the whole headroom before the next trim is due.
+    if (is_scarce && last_resident_ > baseline_ + limit_ * nodes_ / 32) {
+      trim_allocator();
+      baseline_ = resident_bytes();
+    } else {
+      trim_allocator_if_due();
+      baseline_ = is_scarce ? std::min(baseline_, last_resident_) : last_resident_;
+    }
   }
 
   void release_free_memory() override { trim_allocator(); }
@@ -56,6 +63,9 @@ class live_memory_probe final : public memory_probe {
   const owned_socket statm_{::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
   const std::uint64_t resident_at_start_ = resident_bytes();
   std::uint64_t records_peak_ = 0;
+  std::uint64_t last_resident_ = 0;
+  /// The lowest resident size since memory became scarce, or since the last forced trim.
+  std::uint64_t baseline_ = 0;
   bool is_scarce_ = false;
 };
 

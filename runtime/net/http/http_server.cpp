@@ -295,7 +295,8 @@ class http_connection_table {
 
   /// Returns true if `connection` may keep the part of a body that it has read. Each body must
   /// leave as much of `limit` free as the body takes, so large bodies cannot lock out smaller ones.
-  /// Makes room by closing the connections whose upload has lasted since before `stale_at`.
+  /// Makes room by closing the connections whose upload has lasted since before `stale_at`, and
+  /// then the uploads of a user who holds more than the user of `connection`.
   bool make_room_for_body(handle connection, std::size_t limit, kj::TimePoint stale_at) {
     constexpr std::size_t small_body_bytes_max = 4u << 10;
     const auto fits = [&] {
@@ -306,7 +307,9 @@ class http_connection_table {
       if (const auto other = at++;
           other != connection && other->bytes > 0 && other->request_started_at < stale_at)
         close(other);
-    return fits();
+    while (!fits())
+      if (!evict_upload_of_other_user(connection, limit)) return false;
+    return true;
   }
 
   std::size_t streams_max() const { return streams_max_; }
@@ -348,13 +351,32 @@ class http_connection_table {
                             {{"user", user}, {"reason", reason}});
   }
 
+  static std::string_view user_of(const entry& connection) {
+    return connection.share ? std::string_view{*connection.share} : std::string_view{};
+  }
+
+  /// Returns false unless another user has more than twice the uploads of the user of `connection`.
+  bool evict_upload_of_other_user(handle connection, std::size_t limit) {
+    std::map<std::string_view, std::size_t> totals;
+    for (const auto& each : entries_[reading]) totals[user_of(each)] += each.bytes;
+    const auto own = totals[user_of(*connection)];
+    const auto [user, bytes] =
+        *std::ranges::max_element(totals, {}, [](const auto& each) { return each.second; });
+    if (bytes <= 2 * own) return false;
+    const auto size = [name = user](const entry& each) {
+      return user_of(each) == name ? each.bytes : 0;
+    };
+    evict(std::ranges::max_element(entries_[reading], {}, size), "the request bodies", limit);
+    return true;
+  }
+
   void evict_largest_outputs() {
     std::vector<handle> connections;
     std::vector<memory_holder> holders;
     for (const auto state : {responding, streaming})
       for (auto at = entries_[state].begin(); at != entries_[state].end(); ++at) {
         connections.push_back(at);
-        holders.push_back({at->share ? std::string_view{*at->share} : "", at->bytes});
+        holders.push_back({user_of(*at), at->bytes});
       }
     for (const auto position : select_largest_holders(holders, budget_.buffer_bytes))
       evict(connections[position], "the unsent responses", budget_.buffer_bytes);

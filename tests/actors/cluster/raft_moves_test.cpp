@@ -38,7 +38,7 @@ std::vector<node_id> ids(std::string_view letters) {
 
 /// Returns a configuration at index 10. Each letter names one member.
 raft::group_configuration config(std::uint64_t version, std::string_view voters,
-                           std::string_view learners = "", std::string_view witnesses = "") {
+                                 std::string_view learners = "", std::string_view witnesses = "") {
   std::vector<raft::group_member> members;
   for (const auto& [letters, kind] : {std::pair{voters, raft::member_kind::voter},
                                       {learners, raft::member_kind::learner},
@@ -58,7 +58,7 @@ assignment cancelled(const assignment& moving) {
 
 raft_move_step next_step(const assignment& target, const raft::group_configuration& latest,
                          char leader = 'b', log_index commit = {10}) {
-  return rules::next_move_step(target, latest, {id(leader), commit});
+  return raft::rules::next_move_step(target, latest, {id(leader), commit});
 }
 
 TEST(RaftMoveRules, PromoteBeforeTheyRemove) {
@@ -99,17 +99,19 @@ TEST(RaftMoveRules, ReplaceAWitnessByAWitness) {
 
 TEST(RaftMoveRules, LetOnlyTheInitialReplicasBootstrap) {
   auto target = a_to_d();
-  EXPECT_THAT(rules::initial_replicas(target), testing::UnorderedElementsAreArray(ids("abc")));
+  EXPECT_THAT(raft::rules::initial_replicas(target),
+              testing::UnorderedElementsAreArray(ids("abc")));
   target.is_bootstrapped = true;
-  EXPECT_THAT(rules::initial_replicas(target), testing::IsEmpty());
+  EXPECT_THAT(raft::rules::initial_replicas(target), testing::IsEmpty());
 }
 
 TEST(RaftMoveRules, TellAMoveFromAnOperatorsRemoval) {
   const assignment settled{.version = 4, .replicas = ids("abc")};
-  EXPECT_TRUE(rules::is_removed_by_operator(settled, config(4, "bc"), id('a')));
-  EXPECT_FALSE(rules::is_removed_by_operator(settled, config(5, "bcd"), id('a'))) << "stale view";
-  EXPECT_FALSE(rules::is_removed_by_operator(a_to_d(), config(5, "bcd"), id('a')));
-  EXPECT_FALSE(rules::is_removed_by_operator(cancelled(a_to_d()), config(5, "bcd"), id('a')));
+  EXPECT_TRUE(raft::rules::is_removed_by_operator(settled, config(4, "bc"), id('a')));
+  EXPECT_FALSE(raft::rules::is_removed_by_operator(settled, config(5, "bcd"), id('a')))
+      << "stale view";
+  EXPECT_FALSE(raft::rules::is_removed_by_operator(a_to_d(), config(5, "bcd"), id('a')));
+  EXPECT_FALSE(raft::rules::is_removed_by_operator(cancelled(a_to_d()), config(5, "bcd"), id('a')));
 }
 
 TEST(RaftMoveRules, KeepTheAssignmentVersionInASnapshot) {
@@ -121,12 +123,12 @@ TEST(RaftMoveRules, KeepTheAssignmentVersionInASnapshot) {
 }
 
 TEST(RaftMoveRules, OrderLeadersByDepartureThenPriorityThenAssignment) {
-  rules::assigned_order assigned{ids("dcba"), {}};
-  EXPECT_EQ(rules::leader_order(0, ids("abcd"), {}, assigned), ids("dcba"));
-  EXPECT_EQ(rules::leader_order(0, ids("abcd"), {{id('b'), 2}}, assigned), ids("bdca"));
-  assigned.departures = {{id('b'), rules::departure::draining},
-                         {id('d'), rules::departure::retiring}};
-  EXPECT_EQ(rules::leader_order(0, ids("abcd"), {{id('b'), 2}}, assigned), ids("cabd"));
+  raft::rules::assigned_order assigned{ids("dcba"), {}};
+  EXPECT_EQ(raft::rules::leader_order(0, ids("abcd"), {}, assigned), ids("dcba"));
+  EXPECT_EQ(raft::rules::leader_order(0, ids("abcd"), {{id('b'), 2}}, assigned), ids("bdca"));
+  assigned.departures = {{id('b'), raft::rules::departure::draining},
+                         {id('d'), raft::rules::departure::retiring}};
+  EXPECT_EQ(raft::rules::leader_order(0, ids("abcd"), {{id('b'), 2}}, assigned), ids("cabd"));
 }
 
 TEST(ManualJoin, ListsTheNodeWithoutAMoveAndOnlyWhereAllNodesAreReplicas) {

@@ -37,8 +37,26 @@ const auto pad = [](us::record<Source>& record, Arm::Reader request, Source::Bui
   reply.initLastError(request.getCount());
 };
 
+struct unregistered : us::entity<Club> {
+  using messages = us::list<Ring>;
+  void on(Ring::Reader) {}
+};
+
+/// Makes one programming error in each handler.
+struct careless : us::entity<Club> {
+  using requests = us::list<Count, Emit, Add>;
+  using messages = us::list<Ring>;
+  static constexpr bool tolerates_repeats = true;
+
+  void on(Count::Reader) { send<Ring>(us::ref<unregistered>{"u"}); }
+  void on(Emit::Reader) { timer<Ring>(30); }
+  void on(Add::Reader) { timer<Note>(1s); }
+  void on(Ring::Reader) {}
+};
+
 us::service limited_service() {
   auto built = courier_service("courier");
+  built.add<careless>("careless");
   built.add<flooder>("flooder");
   return built;
 }
@@ -86,6 +104,15 @@ TEST_P(RequestLimits, StopTheSendsOfARequestAndOfATimer) {
   EXPECT_TRUE(cluster.has_logged("a timer of flooder[f] became the dead letter"));
   EXPECT_GE(cluster.state<source>("innocent").getRings(), 1u);
   EXPECT_FALSE(cluster.client_at("a").read(us::ref<sink>{"flooded"}).wait().exists());
+}
+
+TEST_P(RequestLimits, ReportMisuseOfTheApiAsABug) {
+  auto cluster = cluster_of(limited_service);
+  const us::ref<careless> target{"c"};
+  auto& client = cluster.client_at("a");
+  EXPECT_THAT(client.call<Count>(target).wait().error_message(), HasSubstr("internal error"));
+  EXPECT_THAT(client.call<Emit>(target).wait().error_message(), HasSubstr("internal error"));
+  EXPECT_THAT(client.call<Add>(target).wait().error_message(), HasSubstr("internal error"));
 }
 
 TEST_P(RequestLimits, CountTheChangesAndTheReplyTogether) {
@@ -149,10 +176,18 @@ TEST(ReplyMemory, LeavesRoomOnlyForSmallRepliesWhileLargeOnesWait) {
   std::vector waiting{
       us::make_frame<us::message::Reply>({}, [](auto reply) { reply.initBody(17u << 20); })};
   memory.track_replies(waiting);
-  EXPECT_EQ(memory.reply_room(0), 16u << 10);
-  EXPECT_EQ(memory.reply_room(16u << 20), 512u);
+  EXPECT_EQ(memory.reply_room(1, 0), 1u << 20);
+  memory.use_reply_reserve(1, 2u << 20);
+  std::vector reserved{
+      us::make_frame<us::message::Reply>({}, [](auto reply) { reply.initBody(2u << 20); })};
+  memory.track_replies(reserved);
+  EXPECT_EQ(memory.reply_room(1, 0), 16u << 10);
+  EXPECT_EQ(memory.reply_room(1, 16u << 20), 512u);
+  EXPECT_EQ(memory.reply_room(2, 16u << 20), 1u << 20) << "another user has a share of its own";
+  reserved.clear();
+  EXPECT_EQ(memory.reply_room(1, 0), 1u << 20);
   waiting.clear();
-  EXPECT_EQ(memory.reply_room(0), SIZE_MAX);
+  EXPECT_EQ(memory.reply_room(1, 0), SIZE_MAX);
   auto reservation = memory.reserve_for_conversion(20u << 20);
   EXPECT_FALSE(memory.reserve_for_conversion(20u << 20));
   reservation.reset();

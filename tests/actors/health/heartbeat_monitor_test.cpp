@@ -2,7 +2,7 @@
 // heartbeats: suspicion, local pauses, restarts, clock offsets and notifications to watchers.
 #include "actors/health/heartbeat_monitor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
-#include "tests/actors/health/manual_node.hpp"
+#include "tests/actors/health/monitored_node.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <gmock/gmock.h>
@@ -33,7 +33,7 @@ class watcher_actor final : public caf::event_based_actor {
 
 // The monitor runs on node a of the cluster {a, b, c}, with the timing of the "local" profile.
 struct HeartbeatMonitor : testing::Test {
-  test::manual_node a{{"a", "b", "c"}};
+  test::monitored_node a{{"a", "b", "c"}};
   std::shared_ptr<node_status_table> table = std::make_shared<node_status_table>();
   caf::actor monitor = spawn_heartbeat_monitor(a.system.actors(), a.node, table);
   std::vector<node_status_changed> changes;

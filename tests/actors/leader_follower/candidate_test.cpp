@@ -39,7 +39,7 @@ TEST(Candidate, AdoptsNewerEpochFromRejection) {
                              reply.setPreVote(true);
                            }));
   at.run();
-  EXPECT_EQ(ended->next, understudy::role::follower);
+  EXPECT_EQ(ended->next, raft::role::follower);
   EXPECT_EQ(log->vote().epoch, epoch{5});
   EXPECT_TRUE(log->vote().candidate.is_none()) << "no vote was cast in the new epoch yet";
   caf::anon_send_exit(replica, caf::exit_reason::kill);
@@ -80,7 +80,7 @@ TEST(Candidate, ForwardsVoteRequestToNextRoleWhenSteppingDown) {
   EXPECT_TRUE(ended->pending.empty()) << "the candidate waits for its disk";
   caf::anon_send(role, task{[&disk] { disk.become_idle(); }});
   at.run();
-  EXPECT_EQ(ended->next, understudy::role::follower);
+  EXPECT_EQ(ended->next, raft::role::follower);
   ASSERT_EQ(ended->pending.size(), 1u);
   EXPECT_EQ(ended->pending.front().type(), request.type());
   caf::anon_send_exit(replica, caf::exit_reason::kill);
@@ -233,27 +233,27 @@ class TransferCandidate : public testing::Test {
 // Clients wait during a leadership transfer, so the candidate requests votes in parallel with
 // syncing its own vote.
 TEST_F(TransferCandidate, RequestsVotesAtOnceAndLeadsWhenOwnVoteIsDurable) {
-  ended_->next = understudy::role::candidate;
+  ended_->next = raft::role::candidate;
   EXPECT_EQ(vote_requests_sent(), 2u);
   receive_vote_from("b");
   receive_vote_from("c");
-  EXPECT_EQ(ended_->next, understudy::role::candidate)
+  EXPECT_EQ(ended_->next, raft::role::candidate)
       << "after a restart, the node could win this epoch again";
   make_own_vote_durable();
-  EXPECT_EQ(ended_->next, understudy::role::leader);
+  EXPECT_EQ(ended_->next, raft::role::leader);
 }
 
 // An old vote no longer counts, because the voter may have lost its disk in the meantime.
 TEST_F(TransferCandidate, RequestsVotesAgainIfOwnVoteSyncTookTooLong) {
-  ended_->next = understudy::role::candidate;
+  ended_->next = raft::role::candidate;
   EXPECT_EQ(vote_requests_sent(), 2u);
   receive_vote_from("b");
   node_.advance(2 * node_.node()->timing.election_timeout_min);
   make_own_vote_durable();
-  EXPECT_EQ(ended_->next, understudy::role::candidate) << "the vote was too old to count";
+  EXPECT_EQ(ended_->next, raft::role::candidate) << "the vote was too old to count";
   EXPECT_EQ(vote_requests_sent(), 2u);
   receive_vote_from("b");
-  EXPECT_EQ(ended_->next, understudy::role::leader);
+  EXPECT_EQ(ended_->next, raft::role::leader);
 }
 
 // The candidate loses the election that a leadership transfer started. Voters ignore their lease

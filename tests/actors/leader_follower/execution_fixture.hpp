@@ -93,13 +93,17 @@ class Execution : public ::testing::Test {
       b.setReadOnly(marked_read_only);
       auto r = b.initRequests(1)[0];
       r.setSequence(sequence);
+      r.setUser(user);
       r.setIdempotencyKey(idempotency_key);
       r.setType(capnp::typeId<Body>());
       fill(r.getBody().template initAs<Body>());
     });
     opened_frame opened{f};
     whole_batch slice{opened.body<message::SubmitBatch>(), requester};
-    return batch->execute(slice, {1}, next(), limits, entry_sealer());
+    slice.progress = progress;
+    auto reply = batch->execute(slice, {1}, next(), limits, entry_sealer());
+    last_progress = slice.progress;
+    return reply;
   }
   pending_reply write(session_id session, std::uint64_t sequence, std::uint64_t value,
                       std::uint64_t first_pending = 1, batch_limits limits = {}) {
@@ -155,6 +159,9 @@ class Execution : public ::testing::Test {
   }
 
   int entries_sealed = 0;
+  std::uint32_t user = 0;
+  batch_progress progress;            ///< What submit() takes over from an earlier slice.
+  batch_progress last_progress;       ///< What the last submit() has left for a later slice.
   std::uint64_t idempotency_key = 0;  ///< Idempotency key of submitted requests; 0 means none.
   bool marked_read_only = false;      ///< Read-only flag of submitted batches.
   message::Acknowledge acknowledge_mode = message::Acknowledge::SERVICE;

@@ -53,7 +53,7 @@ class GoldenFiles : public testing::Test {
     disk_ = *opened;
     ports_.disk = disk_;
     ports_.executor = jobs_;
-    ports_.clock = std::make_shared<manual_clock>();
+    ports_.clock = std::make_shared<log_clock>();
     ports_.random = std::make_shared<odd_numbers>();
     ports_.log = std::make_shared<no_lines>();
   }

@@ -59,12 +59,42 @@ TEST_F(LargeBatches, AreSplitAcrossEntries) {
 TEST_F(LargeBatches, RejectRequestsBeyondAvailableSpace) {
   const auto session = open();
   flush_batch(true);
+  replica_group.limits.uncommitted_bytes = 150;
   const auto results = outcomes(writes(session, 10, {.available_bytes = 150}));
   const auto done = std::ranges::count(results, message::Outcome::DONE);
   EXPECT_GE(done, 1);
   EXPECT_LT(done, 5);
   EXPECT_EQ(std::ranges::count(results, message::Outcome::REJECTED), 10 - done);
   EXPECT_EQ(text(read(session, 11)), "done " + std::to_string(done));
+}
+
+TEST_F(LargeBatches, LeaveRoomForReadsAndForTheWritesOfOtherUsers) {
+  const auto session = open();
+  flush_batch(true);
+  replica_group.limits.uncommitted_bytes = 16u << 10;
+  const batch_limits full{.available_bytes = 0};
+  const auto flood = outcomes(writes(session, 20, full));
+  const auto done = std::to_string(std::ranges::count(flood, message::Outcome::DONE));
+  EXPECT_EQ(flood.back(), message::Outcome::REJECTED);
+  const auto read_x = [](test::Read::Builder request) { request.setKey("x"); };
+  EXPECT_EQ(text(submit<test::Read>(session, 21, 1, read_x, full)), "done " + done);
+  user = 7;
+  EXPECT_EQ(text(write(session, 22, 100, 1, full)), "done 100");
+  user = 0;
+  EXPECT_NE(text(write(session, 23, 101, 1, full)), "done 101");
+  flush_batch(true);
+  EXPECT_EQ(text(write(session, 24, 102, 1, full)), "done 102") << "a commit frees the reserve";
+}
+
+TEST_F(LargeBatches, HoldTheReadsOfALaterSliceUntilTheEarlierWritesCommit) {
+  const auto session = open();
+  flush_batch(true);
+  const auto written = write(session, 1, 5);
+  progress = last_progress;
+  const auto read_y = [](test::Read::Builder request) { request.setKey("y"); };
+  EXPECT_EQ(submit<test::Read>(session, 2, 1, read_y).index, written.index);
+  progress = {};
+  EXPECT_LT(submit<test::Read>(session, 3, 1, read_y).index, written.index) << "another batch";
 }
 
 TEST_F(LargeBatches, RejectRequestsBeyondReplySizeLimit) {

@@ -133,7 +133,7 @@ class RocksStore : public testing::Test {
 
   const temporary_directory home_;
   std::shared_ptr<manual_executor> jobs_ = std::make_shared<manual_executor>();
-  std::shared_ptr<manual_clock> time_ = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> time_ = std::make_shared<log_clock>();
   std::shared_ptr<event_recorder> log_lines_ = std::make_shared<event_recorder>();
   understudy::ports ports_;
   group_limits limits_;

@@ -11,6 +11,8 @@
 namespace understudy::raft::rules::transfer_rules_test {
 namespace {
 
+using namespace understudy::rules;
+
 constexpr node_id a{1}, b{2}, c{3};
 constexpr snapshot_id at_ten{{10}, {2}, 77};
 

@@ -97,7 +97,7 @@ class node {
   }
 
   std::shared_ptr<test::manual_executor> jobs = std::make_shared<test::manual_executor>();
-  std::shared_ptr<test::manual_clock> clock = std::make_shared<test::manual_clock>();
+  std::shared_ptr<test::log_clock> clock = std::make_shared<test::log_clock>();
   std::vector<std::string> failures;
   sim::disk_image image{sim::random_stream{1}};
   std::unique_ptr<store> data;

@@ -62,6 +62,7 @@ class RequestScheduler : public testing::Test {
   struct batch_shape {
     unsigned count = 1;
     unsigned handler_ms = 0;
+    std::uint32_t user = 0;
     std::uint32_t flow = 0;
     std::uint16_t lane = 0;
     std::uint64_t caller = 0;
@@ -82,6 +83,7 @@ class RequestScheduler : public testing::Test {
       for (auto request : batch.initRequests(shape.count)) {
         request.setSequence(++last_sequence_);
         request.setType(shape.handler_ms);
+        request.setUser(shape.user);
         request.setFlow(shape.flow);
         request.setLane(shape.lane);
         request.setCaller(shape.caller);
@@ -156,6 +158,16 @@ TEST_F(RequestScheduler, LetsOtherFlowsAndLanesOvertakeABacklog) {
     EXPECT_EQ(outcome_of(sequence).refusal, "");
     EXPECT_LT(outcome_of(sequence).at - sent_at, 100ms);
   }
+}
+
+TEST_F(RequestScheduler, GivesAUserWithManyFlowsNoMoreTurns) {
+  for (std::uint32_t flow = 0; flow < 20; ++flow)
+    submit({.count = 4, .handler_ms = 40, .user = 1, .flow = flow});
+  run_for(200ms);
+  const auto sent_at = node_.now();
+  const auto sequence = submit({.user = 2});
+  run_for(200ms);
+  EXPECT_LT(outcome_of(sequence).at - sent_at, 100ms);
 }
 
 TEST_F(RequestScheduler, ExecutesNothingAfterTheDeadline) {

@@ -50,6 +50,32 @@ class connection_driver {
   std::deque<capnp::MallocMessageBuilder> messages;
 };
 
+TEST(Connection, EndsItsTurnAfterSlowLocalCommandsEvenWithoutReplies) {
+  connection_driver c;
+  understudy::time_point now;
+  c.server.now = [&] { return now += std::chrono::milliseconds{1}; };
+  std::string input = "CLIENT REPLY OFF\r\n";
+  for (int i = 0; i < 20; ++i) input += "COMMAND\r\n";
+  c.receive(input + "GET a\r\n");
+  int turns = 1;
+  for (; c.advance().empty() && turns < 30; ++turns) EXPECT_TRUE(c.protocol.has_input());
+  EXPECT_GE(turns, 3);
+  EXPECT_LT(turns, 30);
+}
+
+TEST(Connection, WatchesThousandsOfKeys) {
+  connection_driver c;
+  std::string input = "WATCH";
+  for (int i = 0; i < 5000; ++i) input += " k" + std::to_string(i);
+  c.receive(input + "\r\n");
+  ASSERT_EQ(c.advance().size(), 1u);
+  capnp::MallocMessageBuilder built{1u << 16};
+  for (auto each : built.initRoot<Reply>().initArray(5000)) each.setInteger(1);
+  capnp::SegmentArrayMessageReader received{built.getSegmentsForOutput()};
+  c.protocol.complete(c.indexes[0], received.getRoot<Reply>());
+  EXPECT_EQ(c.take_output(), "+OK\r\n");
+}
+
 TEST(Connection, RepliesInCommandOrderRegardlessOfCompletionOrder) {
   connection_driver c;
   c.receive("GET a\r\nPING\r\nGET b\r\nFOO\r\nGET d\r\nECHO x\r\n");

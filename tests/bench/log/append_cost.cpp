@@ -48,7 +48,7 @@ double append_cost_ns(std::size_t entry_bytes, std::size_t group) {
   constexpr std::size_t entries = 1'000'000;
   auto jobs = std::make_shared<test::manual_executor>();
   auto opened = open_segmented_log(std::make_shared<null_disk>(), jobs,
-                                   std::make_shared<test::manual_clock>(), "log", {});
+                                   std::make_shared<test::log_clock>(), "log", {});
   if (!opened) throw std::runtime_error{opened.error().text};
   auto& log = **opened;
   log.attach(test::new_owner(), {[](log_index) {}, nullptr});

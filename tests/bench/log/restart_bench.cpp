@@ -139,7 +139,7 @@ class bench {
   std::uint64_t keys_;
   engine_ptr engine_;
   std::shared_ptr<test::manual_executor> jobs_ = std::make_shared<test::manual_executor>();
-  std::shared_ptr<test::manual_clock> time_ = std::make_shared<test::manual_clock>();
+  std::shared_ptr<test::log_clock> time_ = std::make_shared<test::log_clock>();
   understudy::ports ports_;
   raft::group_limits limits_;
 };

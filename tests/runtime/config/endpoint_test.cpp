@@ -5,7 +5,7 @@
 
 namespace {
 
-std::string error_of(std::string_view text) {
+std::string endpoint_error(std::string_view text) {
   auto parsed = understudy::parse_endpoint(text);
   return parsed ? "accepted" : parsed.error().text;
 }
@@ -28,17 +28,19 @@ TEST(Endpoint, DetectsLoopback) {
 
 TEST(Endpoint, ReportsCauseOfParseError) {
   EXPECT_EQ(
-      error_of("127.0.0.1"),
+      endpoint_error("127.0.0.1"),
       "\"127.0.0.1\" is not a valid host:port (the port is missing), such as \"127.0.0.1:7101\"");
-  EXPECT_EQ(error_of("127.0.0.1:0"),
+  EXPECT_EQ(endpoint_error("127.0.0.1:0"),
             "\"127.0.0.1:0\" is not a valid host:port (the port must be 1 to 65535), such as "
             "\"127.0.0.1:7101\"");
-  EXPECT_NE(error_of("127.0.0.1:65536").find("the port must be 1 to 65535"), std::string::npos);
-  EXPECT_NE(error_of("a:12x").find("the port must be 1 to 65535"), std::string::npos);
-  EXPECT_NE(error_of("::1:7101").find("must be in brackets"), std::string::npos);
-  EXPECT_NE(error_of("[127.0.0.1]:80").find("not an IPv6 address"), std::string::npos);
+  EXPECT_NE(endpoint_error("127.0.0.1:65536").find("the port must be 1 to 65535"),
+            std::string::npos);
+  EXPECT_NE(endpoint_error("a:12x").find("the port must be 1 to 65535"), std::string::npos);
+  EXPECT_NE(endpoint_error("::1:7101").find("must be in brackets"), std::string::npos);
+  EXPECT_NE(endpoint_error("[127.0.0.1]:80").find("not an IPv6 address"), std::string::npos);
   for (auto text : {":80", "127.0.0.:80", "300.1.1.1:80", "a b:80", "-a:80", "a..b:80"})
-    EXPECT_NE(error_of(text).find("neither an address nor a DNS name"), std::string::npos) << text;
+    EXPECT_NE(endpoint_error(text).find("neither an address nor a DNS name"), std::string::npos)
+        << text;
 }
 
 }  // namespace

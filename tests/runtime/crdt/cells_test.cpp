@@ -39,6 +39,21 @@ cell_delta sample_cell_delta() {
             {{cells_a, {2, 5, -7}}}}}};
 }
 
+TEST(Cells, InsertManyCellsBeforeAndBetweenExistingCells) {
+  std::vector<std::string> ids;
+  for (int i = 0; i < 400'000; ++i) ids.push_back(std::to_string(1'000'000 + i));
+  cell_map all;
+  // One insertion at a time would move 40 billion cells.
+  for (const std::uint64_t number : {1u, 2u}) {
+    cell_delta delta;
+    for (std::size_t i = 0; i < ids.size(); ++i)
+      if ((i > 200'000 && i % 100 != 0) == (number == 1))
+        delta.changes.push_back({ids[i], true, {}, "v"});
+    all.apply(delta, cells_entry({cells_a, number}), cells_tag({cells_a, number}), cells_id);
+  }
+  EXPECT_TRUE(std::ranges::equal(ids_of(all.items()), ids));
+}
+
 TEST(Cells, CounterResetKeepsConcurrentIncrements) {
   cell_map all;
   const auto add = [&](dot id, std::int64_t amount, std::int64_t sum) {

@@ -44,6 +44,20 @@ TEST(Json, WritesIntegersBeyondTheRangeOfJavaScriptAsStrings) {
   EXPECT_NE(text.find("\"inner\":{\"other_name\":7}"), std::string::npos) << text;
 }
 
+TEST(Json, StopsEncodingAtTheBound) {
+  capnp::MallocMessageBuilder memory;
+  auto value = memory.initRoot<Everything>();
+  auto data = value.initData(1000);
+  const auto fits_with = [&](kj::byte filling, kj::byte last) {
+    std::ranges::fill(data, filling);
+    data[999] = last;
+    return understudy::to_bounded_json(value.asReader(), 1800).has_value();
+  };
+  EXPECT_TRUE(fits_with('z', 'z'));
+  EXPECT_FALSE(fits_with('z', 0xff)) << "one invalid byte turns the string into an array";
+  EXPECT_FALSE(fits_with('"', '"'));
+}
+
 TEST(Json, ReplacesInvalidUtf8) {
   EXPECT_EQ(understudy::to_json(std::string_view{"a\xff \xc3\xab"}), "\"a\xef\xbf\xbd \xc3\xab\"");
 }

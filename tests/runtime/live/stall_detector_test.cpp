@@ -2,7 +2,7 @@
 // detector reports when the event loop stalls.
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/posix/stall_detector.hpp"
-#include "tests/actors/health/manual_node.hpp"
+#include "tests/actors/health/monitored_node.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -42,7 +42,7 @@ struct StallDetector : testing::Test {
     for (duration passed{0}; passed < length; passed += 50ms) advance_and_check();
   }
 
-  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<movable_clock> time = std::make_shared<movable_clock>();
   std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
   node_ptr node;
   unsigned aborts = 0;
@@ -118,6 +118,18 @@ TEST_F(StallDetector, DoesNotEndTheProcessForAPauseASlowDiskOrItsOwnWork) {
   check_repeatedly_for(9s);
   EXPECT_EQ(aborts, 0u);
   check_repeatedly_for(2s);
+  EXPECT_EQ(aborts, 1u);
+}
+
+TEST_F(StallDetector, ChargesReadsThatTakeCpuTimeInsteadOfWaiting) {
+  std::const_pointer_cast<node_context>(node)->timing.stall_timeout = 50ms;
+  detector.set_current_handler("Sweep of kv");
+  const disk_wait_scope reading;
+  for (int i = 0; i < 15; ++i) {
+    const auto until = std::clock() + CLOCKS_PER_SEC / 80;
+    while (std::clock() < until) continue;
+    advance_and_check(10ms);
+  }
   EXPECT_EQ(aborts, 1u);
 }
 

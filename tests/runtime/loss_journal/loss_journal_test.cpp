@@ -64,7 +64,7 @@ class Journal : public testing::Test {
   sim::disk_image image{sim::random_stream{1}};
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
   std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
-  std::shared_ptr<manual_clock> clock = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> clock = std::make_shared<log_clock>();
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
   std::unique_ptr<loss_journal> journal;
   int callbacks = 0;

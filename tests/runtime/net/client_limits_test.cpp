@@ -134,6 +134,21 @@ TEST_F(HttpClientLimits, ClosesUnreadResponsesBeyondTheBudget) {
   EXPECT_THAT(get("shop"), StartsWith("HTTP/1.1 200"));
 }
 
+TEST_F(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
+  const auto post = [&](const std::string& name, std::size_t sent, std::size_t missing) -> auto& {
+    const auto& client = clients.emplace_back(server->port());
+    client.send("POST /api/v1/services/s/R HTTP/1.1\r\nAuthorization: Bearer " + secret_of(name) +
+                "\r\nContent-Length: " + std::to_string(sent + missing) + "\r\n\r\n" +
+                std::string(sent, ' '));
+    return client;
+  };
+  // Each upload leaves as much of the 2 MiB free as it takes, until 16 KiB are left.
+  for (std::size_t bytes = 1000u << 10; bytes > 8u << 10; bytes /= 2) post("peek", bytes, 1);
+  ASSERT_THAT(get("shop"), StartsWith("HTTP/1.1 200"));
+  for (int i = 0; i < 20; ++i)
+    ASSERT_THAT(post("shop", 200u << 10, 0).read_until("}"), StartsWith("HTTP/1.1 200"));
+}
+
 TEST_F(HttpClientLimits, ClosesSlowStreamsBeyondTheBudget) {
   for (const auto* name : {"shop", "peek", "peek"}) (void)get(name, "/stream");
   const std::lock_guard lock{mutex};

@@ -172,6 +172,12 @@ TEST_F(HandlerException, IsNoBugIfItIsARejection) {
   EXPECT_TRUE(host.log().lines.empty());
 }
 
+TEST_F(HandlerException, HasItsTextCutBetweenTwoCharacters) {
+  const auto cause = rejection_of(
+      [] { throw rejected{std::string(4095, 'x') + "\xc3\xab" + std::string(1u << 20, 'y')}; });
+  EXPECT_EQ(cause.text, std::string(4095, 'x') + "...");
+}
+
 class HandlerLimits : public PartitionGuard {
  protected:
   HandlerLimits() { view.shown_partition = {}; }

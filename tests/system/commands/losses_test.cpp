@@ -25,7 +25,7 @@ namespace {
 
 using testing::HasSubstr;
 
-const std::string counter = COUNTER_PROGRAM;
+const std::string counter_program = COUNTER_PROGRAM;
 
 class Losses : public testing::Test {
  protected:
@@ -52,12 +52,12 @@ class Losses : public testing::Test {
   std::string data(const std::string& node) const { return directory_.path() + "/" + node; }
   void start(const std::string& node) {
     nodes_[node] = std::make_unique<test::program>(
-        counter, std::vector<std::string>{"run", "--config", file_, "--node", node});
+        counter_program, std::vector<std::string>{"run", "--config", file_, "--node", node});
   }
   void kill(const std::string& node) { nodes_.erase(node); }
   test::run_result run(const std::string& command, std::vector<std::string> more) {
     more.insert(more.begin(), {command, "--config", file_});
-    return test::run(counter, more);
+    return test::run(counter_program, more);
   }
   /// Adds `amount` to the counter `name` through `node`. Exits with 0 if the cluster has a leader.
   test::run_result add(int amount, const std::string& node, const std::string& name = "x") {
@@ -86,17 +86,22 @@ class Losses : public testing::Test {
     return match[0];
   }
   /// Starts a client that sends an Add with quorum acknowledgement. Returns the running client once
-  /// the request is in the log of `node`.
+  /// the request is on the disk of `node`.
   std::unique_ptr<test::program> add_by_quorum(int amount, const std::string& node) {
     const auto before = last_index(node);
     auto client = std::make_unique<test::program>(
-        counter, std::vector<std::string>{"call", "--config", file_, "--node", node,
-                                          "--acknowledge", "quorum", "counter", "x", "Add",
-                                          R"({"amount":)" + std::to_string(amount) + "}"});
+        counter_program, std::vector<std::string>{"call", "--config", file_, "--node", node,
+                                                  "--acknowledge", "quorum", "counter", "x", "Add",
+                                                  R"({"amount":)" + std::to_string(amount) + "}"});
     EXPECT_TRUE(eventually([&] {
       const auto now = last_index(node);
       return !now.empty() && now != before;
     }));
+    // With async acknowledgement, a read waits until the data that it has read is on the disk.
+    const auto read = understudy::http_call(
+        admin(node), {"GET", "/api/v1/services/counter/counter/x?acknowledge=async", ""},
+        std::chrono::seconds{30});
+    EXPECT_TRUE(read && (*read).status == 200);
     return client;
   }
   void expect_replay_skips_modified_keys(const std::string& node);
@@ -104,7 +109,7 @@ class Losses : public testing::Test {
   void expect_copies_and_uncertain_need_flags(const std::string& node);
   test::run_result losses(std::vector<std::string> more) {
     more.insert(more.begin(), {"losses", "--data"});
-    return test::run(counter, more);
+    return test::run(counter_program, more);
   }
   template <class F>
   static bool eventually(F done) {
@@ -283,7 +288,7 @@ TEST_F(Losses, CommandFailsForAMissingDirectory) {
   const auto listed = losses({directory_.path() + "/nobody"});
   EXPECT_EQ(listed.code, 2);
   EXPECT_EQ(listed.output, "there is no directory " + directory_.path() + "/nobody\n");
-  const auto without = test::run(counter, {"losses"});
+  const auto without = test::run(counter_program, {"losses"});
   EXPECT_EQ(without.code, 2);
   EXPECT_THAT(without.output, HasSubstr("--data is required"));
 }

@@ -43,6 +43,8 @@ struct server_info {
   bool loading = false;     ///< The node is still loading its data and rejects commands on keys.
   std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
+  /// The time for the local commands of one client, after which the other clients have their turn.
+  understudy::duration local_turn = std::chrono::milliseconds{5};
   /// Returns the node's memory use and limit. All fields are 0 if the node has no limit.
   std::function<understudy::memory_sample()> memory = [] { return understudy::memory_sample{}; };
   /// Calls its argument with the session of every connection.

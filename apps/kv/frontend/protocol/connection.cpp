@@ -5,6 +5,7 @@
 
 #include <kj/exception.h>
 
+#include <optional>
 #include <utility>
 
 namespace kv {
@@ -44,6 +45,7 @@ std::size_t connection::process_input(const server_info& server, const submit_fu
   batch_bytes_ = 0;
   release_watch_keys();
   if (server.is_revoked(session_)) begin_close();
+  std::optional<understudy::time_point> turn_end;
   while (!closing() && !batch_full(server)) {
     const bool unauthenticated = server.requires_login(session_);
     const auto result = reader_.next(unauthenticated);
@@ -61,6 +63,12 @@ std::size_t connection::process_input(const server_info& server, const submit_fu
     if (!is_complete && count == 0 && !unauthenticated) reader_.reserve_for_command();
     count += is_complete ? 1 : 0;
     if (!more) break;
+    // The service schedules the commands that it executes. All others take their time here.
+    if (current_command_ != nullptr && current_command_->run != nullptr) continue;
+    if (!turn_end)
+      turn_end = server.now() + server.local_turn;
+    else if (server.now() > *turn_end)
+      break;
   }
   return count;
 }
@@ -264,9 +272,10 @@ void connection::complete(std::uint32_t index, Reply::Reader reply) {
 void connection::record_watch_revisions(Reply::Reader reply, resp_writer& writer) {
   if (!reply.isArray() || reply.getArray().size() != pending_watch_keys_.size())
     return writer.write_reply(reply);
+  const auto revisions = reply.getArray();  // Each call counts against the traversal limit.
   unsigned i = 0;
   for (const auto& key : pending_watch_keys_)
-    session_.watched.set_revision(key, reply.getArray()[i++].getInteger());
+    session_.watched.set_revision(key, revisions[i++].getInteger());
   writer.ok();
 }
 
@@ -279,7 +288,7 @@ void connection::add_to_transaction(const command& spec, const server_info& serv
     std::string reply;
     resp_writer writer{reply, session_.resp3};
     const session_settings before = session_;
-    auto watched = session_.watched;
+    auto watched = std::exchange(session_.watched, {});
     (void)execute_local_command(spec, reader_.arguments(), session_, server, writer);
     session_.watched = std::move(watched);
     if (std::exchange(static_cast<session_settings&>(session_), before) != before)

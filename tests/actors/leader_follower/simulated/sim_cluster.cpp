@@ -66,8 +66,8 @@ node_program program_with(const cluster_options& how, group_limits limits,
     for (const auto& [name, priority] : how.priorities)
       view.priorities[node_id_of(name)] = priority;
     node->views->publish(std::move(view));
-    node->journal = std::make_shared<redo_log>(
-        node->ports, node->loop, journal_options{.bytes = 32u << 10, .saved_syncs_min = 4});
+    node->redo = std::make_shared<redo_log>(node->ports, node->loop,
+                                            redo_options{.bytes = 32u << 10, .saved_syncs_min = 4});
     auto monitor = std::make_shared<caf::actor>();
     supervisor_spec spec;
     spec.name = "node " + node->name;

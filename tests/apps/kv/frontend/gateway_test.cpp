@@ -75,8 +75,8 @@ class Gateway : public testing::Test {
   caf::actor_system system_{config_};
   understudy::node_ptr node_ = make_node();
   caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);
-  caf::actor proxy_ = understudy::spawn_gateway(system_, node_, "kv", {}, false,
-                                                understudy::make_partitioning(make_service(), 1));
+  caf::actor gateway_ = understudy::spawn_gateway(system_, node_, "kv", {}, false,
+                                                  understudy::make_partitioning(make_service(), 1));
 };
 
 TEST_F(Gateway, SplitsKeysCommandIntoManyRequests) {

@@ -28,7 +28,7 @@ class ChangeLog : public testing::TestWithParam<log_backend_factory> {
   log_options options{.segment_bytes = 4096, .cache_bytes = 1024};
   std::unique_ptr<log_backend> backend;
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
-  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   caf::actor owner = new_owner();
   std::unique_ptr<change_log> log;
   std::vector<std::uint64_t> durable;

@@ -77,7 +77,7 @@ class manual_executor final : public executor {
   std::size_t jobs_done_ = 0;
 };
 
-class manual_clock final : public clock {
+class log_clock final : public clock {
  public:
   time_point now() const override { return time_point{elapsed_}; }
   std::int64_t wall_ms() const override { return 1'700'000'000'000 + elapsed_.count() / 1'000'000; }

@@ -137,7 +137,7 @@ class node_with_redo_log {
   std::shared_ptr<sim::disk_access> access;
   std::shared_ptr<understudy::disk> disk;
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
-  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   std::shared_ptr<recorded_events> events = std::make_shared<recorded_events>();
   log_options options{.segment_bytes = 8192, .cache_bytes = 1024};
   std::deque<modelled_log> logs;

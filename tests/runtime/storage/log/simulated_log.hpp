@@ -65,7 +65,7 @@ class simulated_log {
   std::shared_ptr<sim::disk_access> access = std::make_shared<sim::disk_access>(image);
   std::shared_ptr<understudy::disk> disk = sim::make_disk_port(access);
   std::shared_ptr<manual_executor> jobs = std::make_shared<manual_executor>();
-  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> time = std::make_shared<log_clock>();
   caf::actor owner = new_owner();
   std::unique_ptr<change_log> log;
   std::uint64_t durable = 0;

@@ -124,7 +124,7 @@ class ThreadedLog : public testing::Test {
   std::string directory_;
   std::shared_ptr<live_disk> disk_;
   std::shared_ptr<threaded_executor> jobs_ = std::make_shared<threaded_executor>();
-  std::shared_ptr<manual_clock> time_ = std::make_shared<manual_clock>();
+  std::shared_ptr<log_clock> time_ = std::make_shared<log_clock>();
   caf::actor owner_ = new_owner();
   std::unique_ptr<change_log> log_;
 };

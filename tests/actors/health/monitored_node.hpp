@@ -13,7 +13,7 @@
 
 namespace understudy::test {
 
-class manual_clock final : public clock {
+class movable_clock final : public clock {
  public:
   time_point now() const override { return now_; }
   std::int64_t wall_ms() const override {
@@ -52,15 +52,15 @@ struct frame_recorder final : network {
   }
 };
 
-struct event_recorder final : log_sink {
+struct recorded_events final : log_sink {
   std::vector<std::string> events;
   void write(severity level, std::string_view text, std::initializer_list<log_field>) override {
     if (level == severity::event) events.emplace_back(text);
   }
 };
 
-struct manual_node {
-  explicit manual_node(const std::vector<std::string>& names) {
+struct monitored_node {
+  explicit monitored_node(const std::vector<std::string>& names) {
     auto context = std::make_shared<node_context>();
     context->cluster = "demo";
     context->name = names.front();
@@ -77,9 +77,9 @@ struct manual_node {
     node = context;
   }
 
-  ~manual_node() { time->drop_timers(); }
-  manual_node(const manual_node&) = delete;
-  manual_node& operator=(const manual_node&) = delete;
+  ~monitored_node() { time->drop_timers(); }
+  monitored_node(const monitored_node&) = delete;
+  monitored_node& operator=(const monitored_node&) = delete;
 
   void run() { system.run(); }
   /// Advances the clock by `d`, firing each timer at the timer's due time.
@@ -96,9 +96,9 @@ struct manual_node {
   void pause_for(duration d) { time->move_to(time->now() + d); }
 
   stepped_system system;
-  std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  std::shared_ptr<movable_clock> time = std::make_shared<movable_clock>();
   std::shared_ptr<frame_recorder> net = std::make_shared<frame_recorder>();
-  std::shared_ptr<event_recorder> log = std::make_shared<event_recorder>();
+  std::shared_ptr<recorded_events> log = std::make_shared<recorded_events>();
   node_ptr node;
 };
 

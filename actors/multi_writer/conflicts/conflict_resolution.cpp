@@ -213,7 +213,7 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
     const auto outcome = resolve_conflict(subset, subset.size());
     for (std::size_t i = 0; i < outcome.lost.size(); ++i)
       if (const auto& one = subset[outcome.lost[i]];
-          one.each.first == path && reported.insert(one.id).second)
+          one.path == each.first && reported.insert(one.id).second)
         lost.push_back(
             {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
   }

@@ -123,8 +123,8 @@ class Cluster:
             if time.monotonic() > deadline:
                 sys.exit("the cluster does not start:\n" + open(f"{data}/a.log").read())
             time.sleep(0.05)
-        self.target = next(node for node in NODES
-                           if json.loads(self.get(node, "/api/v1/status"))["services"][0]["role"] != "leader")
+        self.target = next((node for node in NODES
+                            if json.loads(self.get(node, "/api/v1/status"))["services"][0]["role"] != "leader"), "a")
 
     def get(self, node, path):
         with contextlib.closing(Http(self, node, "ann")) as client:
@@ -346,6 +346,50 @@ def reply_cache(cluster):
 def reserved_key(cluster):
     yield
     yield [cluster.redis("writer").run("SET", b"\0.restore\0", "x")]
+
+
+def repeat_in_parallel(count, connect, request):
+    """Repeats `request` on `count` connections for three seconds. Returns one reply of each connection, an error if any."""
+    end = time.monotonic() + 3
+
+    def run():
+        client = connect()
+        return min(iter(lambda: request(client)[:200] if time.monotonic() < end else None, None),
+                   key=lambda reply: not reply.startswith("-"), default="")
+    return in_parallel(count, run)
+
+
+@case
+def large_writes(cluster):
+    yield
+    yield repeat_in_parallel(24, lambda: cluster.redis("shop"), lambda client: client.run("SET", "shop:1", b"v" * (1 << 20)))
+
+
+@case
+def amplified_writes(cluster):
+    store_mebibyte(cluster)
+    clients = [cluster.redis("shop") for _ in range(30)]
+    yield
+    for client in clients:
+        client.socket.sendall(encode("SETRANGE", "shop:1", 0, "x") * 64)
+    yield [client.read() for client in clients for _ in range(64)]
+
+
+@case
+def expanding_json(cluster):
+    assert cluster.redis("shop").run("SET", "shop:1", b"z" * 5_000_000 + b"\xff") == "+OK"
+    yield
+    yield repeat_in_parallel(6, lambda: cluster.http("peek"), lambda client: client.run("GET", "shop:1"))
+
+
+@case
+def local_commands(cluster):
+    client = cluster.redis("peek")
+    assert client.run("WATCH", *[f"shop:{i}" for i in range(5000)]) == "+OK"
+    yield
+    client.socket.sendall(b"CLIENT REPLY OFF\r\nMULTI\r\n" + b"PING\r\n" * 6000 + b"DISCARD\r\n"
+                          + b"COMMAND\r\n" * 20_000 + b"CLIENT REPLY ON\r\n")
+    yield [client.read()]
 
 
 def connect_until_refused(cluster, connect, operator):

@@ -51,10 +51,14 @@ std::vector<client_id> client_table::detached_ids() const {
 
 void client_table::request_iteration() {
   if (std::exchange(iteration_scheduled_, true)) return;
-  context_.defer([this] {
+  const auto iterate = [this] {
     iteration_scheduled_ = false;
     run_iteration_();
-  });
+  };
+  if (std::exchange(pauses_, false))
+    context_.after(std::chrono::microseconds{100}, iterate);
+  else
+    context_.defer(iterate);
 }
 
 void client_table::mark_ready(redis_client& client) {

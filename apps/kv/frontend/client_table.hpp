@@ -108,6 +108,9 @@ class client_table {
   /// Queues `client` for the broker's next pass over the input, if the client has input and no
   /// batch of commands in flight.
   void mark_ready(redis_client& client);
+  /// Delays the next iteration by a timer. An actor handles up to 1,000 messages in a row, so
+  /// iterations that follow each other directly keep the node from polling its sockets.
+  void pause_once() { pauses_ = true; }
   void mark_dirty(redis_client& client);
 
   /// Calls `f` with the list of clients that have input to process, and starts a new list. `f` must
@@ -151,6 +154,7 @@ class client_table {
   std::vector<client_id> ready_;
   std::vector<client_id> dirty_;
   bool iteration_scheduled_ = false;
+  bool pauses_ = false;
 };
 
 }  // namespace kv

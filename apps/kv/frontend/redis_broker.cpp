@@ -171,6 +171,7 @@ void redis_broker::process_client(redis_client& client) {
         return submit_command(client, slot, arguments, executed);
       });
   server_.commands_total += count;
+  if (!client.protocol.busy() && client.protocol.has_input()) clients_.pause_once();
   commands_counter_.add(static_cast<double>(count));
   if (io_.draining()) client.protocol.begin_close();
   backpressure_.on_input_processed(client);

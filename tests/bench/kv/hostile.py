@@ -5,8 +5,9 @@ Usage: tests/bench/kv/hostile.py BUILD_DIRECTORY [CASE]... [options]
 
 Each case starts three node processes with memory_max = "256MiB", the profile lan, TLS and users.
 The offender talks to one follower. The light client is a separate process. It reads and writes its
-own keys through the Redis port of every node and the HTTP port of that follower, and connects anew
-every second. A latency counts from the time at which the request was due.
+own keys through the Redis port of every node and the HTTP port of that follower. On each of these
+paths it sends 100 requests per second over ten connections, and replaces about one connection per
+second. A latency counts from the time at which the request was due.
 
 Exits with 1 unless, in every case, the light client gets every answer, its p99 is under 250 ms, no
 election starts, and each node's peak (VmHWM) is below the limit. Needs the ports 7761 to 7783.
@@ -21,7 +22,8 @@ USERS = {"ann": "operate", "writer": "write", "reader": "read", "shop": "write -
 LIMIT_MIB, P99_MS_MAX = 256, 250
 TIMEOUT = 6  # For one request, and for the offender's whole input.
 HOLD = 1.5  # The offender's connections stay open for this long after the input.
-PERIOD = 0.01  # Between two requests on one connection of the light client.
+PERIOD = 0.1  # Between two requests on one connection of the light client.
+POOL = 10  # The light client's connections on one path.
 ROW = "{:18} {:>9} {:>7} {:>9}  {:14} {:5} {}"
 
 
@@ -161,8 +163,8 @@ class Cluster:
 
 def light_client(cluster, stop, results):
     """Sends one (latency, is_answered) for each request that was due to `results`."""
-    def run(kind, node):
-        samples, client, due = [], None, time.monotonic()
+    def run(kind, node, number):
+        samples, client, due = [], None, time.monotonic() + PERIOD * number / POOL
         for count in itertools.count():
             time.sleep(max(0, due - time.monotonic()))
             if stop.is_set():  # The requests that are still due have waited until now.
@@ -173,13 +175,14 @@ def light_client(cluster, stop, results):
             words = ("GET", key) if count % 2 else ("SET", key, "x" * 100)
             reply = client if isinstance(client, str) else attempt(client.run, *words)
             samples.append((time.monotonic() - due, not reply.startswith(("-", '{"error"'))))
-            if not samples[-1][1] or count % 100 == 99:
+            if not samples[-1][1] or count % 100 == 10 * number + 9:
                 if not isinstance(client, str):
                     client.close()
                 client = None
             due += PERIOD
 
     paths = [(Redis, node) for node in NODES] + [(Http, cluster.target)]
+    paths = [(*path, number) for path in paths for number in range(POOL)]
     with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
         results.send([sample for samples in pool.map(run, *zip(*paths)) for sample in samples])
 

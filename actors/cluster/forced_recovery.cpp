@@ -149,7 +149,8 @@ result<cluster_id> forced_recovery::run() const {
   auto& storage = node_.storage();
   const auto former = read_recovery_mark(storage, recovery_mark::former_member);
   if (!former) return former.error();
-  // The id of a former member's new cluster must not supersede the cluster that has replaced it.
+  // A former member gets an unrelated id. Successors of its old id could come to supersede the id
+  // of the cluster that has continued without this node, and would then stop that cluster's nodes.
   const auto previous = *former ? cluster_id{} : load_cluster_id(storage);
   const auto id = rules::successor_id(previous, node_.random_number());
   const auto finished = node_.run_marked([&] {

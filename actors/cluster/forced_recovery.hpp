@@ -5,10 +5,12 @@
 /// has been repeated.
 /// 1. Mark the data directory as unfinished (recovery_marks.hpp).
 /// 2. Store a cluster view in which the node is the only replica of every partition
-///    (metadata/recovered_view.hpp), and make the node the only member of each Raft group
-///    (sole_member.hpp). The first controller commits that view.
-/// 3. Store a successor of the cluster id, which turns all other nodes into former members
-///    (cluster_identity.hpp).
+///    (recovered_view.hpp), and make the node the only member of each Raft group (sole_member.hpp).
+///    The first controller commits that view.
+/// 3. Store a new cluster id from which other nodes can tell that it supersedes the old id
+///    (cluster_identity.hpp). Suppose that a is recovered, and b and c return after all. They are a
+///    majority of the old cluster, and would serve the old data beside a. When they see the new id,
+///    they know that they are *former members*, and stop.
 /// 4. Remove the mark.
 
 #include "actors/node/stopped_node.hpp"

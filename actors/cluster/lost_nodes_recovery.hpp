@@ -3,11 +3,14 @@
 /// metadata group, partitions, or both (`recover --lost`, docs/recovery.md).
 ///
 /// The recovery runs on one stopped node at a time, while the other nodes keep serving.
-/// 1. On the recovery coordinator, run() stores a view of the next generation
-///    (metadata/recovered_view.hpp). The other nodes fetch that view once the coordinator runs.
-///    Multi-writer partitions and lease groups need no more than the view.
-/// 2. On each node that the new view makes the only replica of a Raft group, run() removes the
-///    other members from the group's log (sole_member.hpp).
+/// 1. The first node is the *recovery coordinator*, a survivor that recovery_coordinator() selects.
+///    There, run() stores a cluster view that supersedes all earlier views, and that gives each
+///    group without a majority to its surviving replicas (recovered_view.hpp). The other nodes
+///    fetch that view once the coordinator runs. Multi-writer partitions and lease groups need
+///    nothing more, because the view alone defines their members.
+/// 2. A Raft group also has its members in its log, and cannot change them without a majority. On
+///    each node that the new view makes the only replica of a Raft group, run() therefore appends a
+///    configuration without the other members (sole_member.hpp).
 ///
 /// The coordinator must have the newest view of all survivors, and no controller may commit another
 /// view meanwhile. The caller checks both. The cluster id does not change.

@@ -1,9 +1,14 @@
 #pragma once
 /// Computes the first cluster view after a forced recovery (docs/recovery.md). Pure.
 ///
-/// A recovered view starts a new generation, so it supersedes every view that the lost nodes may
-/// have committed. A node that keeps a replica also keeps its assignment::since(), because the
-/// partition manager would otherwise delete the replica's files.
+/// A recovered view starts a new *generation*, the upper bits of the view's version. The next
+/// version number would not do: the survivor may have version 10 while the lost nodes have
+/// committed 11 and 12, and a node with one of these views would ignore the recovered view.
+///
+/// Each partition has an *assignment* in the view, which lists its replicas and the version that
+/// added each of them (assignment::since()). A node that keeps a replica must keep that version
+/// too. With a newer version, the node would conclude that it was removed and added again, and
+/// would delete the very files that the recovery is meant to save.
 
 #include "actors/cluster/planner.hpp"
 
@@ -22,11 +27,14 @@ struct node_loss {
   witness_names witnesses = {};
 };
 
-/// Returns true if the replicas before or after the move in `current` lack a surviving majority.
+/// Returns true if the partition cannot continue without a forced recovery. During a move, both the
+/// old and the new replicas need a surviving majority. If d is replacing a among a, b and c, and a
+/// and b are lost, then c and d are a majority of the new replicas, but d may have no data yet.
 bool has_lost_majority(const assignment& current, const node_loss& loss);
 
 /// Returns the only node that may write the recovered view: the first surviving member of the
-/// metadata group, or else the first surviving node. Returns none if no node survives.
+/// metadata group, or else the first surviving node. Two writers could produce different views with
+/// the same version. Returns none if no node survives.
 node_id recovery_coordinator(const cluster_view& view, const node_loss& loss);
 
 /// Returns the successor of `view` in which the lost nodes are leaving, and in which each partition

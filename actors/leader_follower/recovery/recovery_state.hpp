@@ -3,9 +3,14 @@
 /// count toward quorums after a possible data loss. The state is stored in the manifest of the
 /// replica's directory.
 ///
-/// Raft assumes that a replica never forgets a vote or an acknowledged entry. If a replica that has
-/// forgotten were counted, the group could lose committed entries. This module handles three
-/// violations of that assumption:
+/// Raft assumes that a replica never forgets a vote or an acknowledged entry. Suppose that a and b
+/// have committed entry 10, which c lacks, and b then loses its disk. If b voted as usual, b and c
+/// could elect c, and c would overwrite entry 10. A replica that may have forgotten anything is
+/// therefore `recovering`, and does not *count*: the leader ignores its acknowledgements, and a
+/// candidate cannot use its vote for a majority. In cases 2 and 3 below, the replica still casts an
+/// *uncertain* vote, which only helps a candidate that all voters vote for.
+///
+/// This module handles three ways of forgetting:
 ///
 /// 1. Lost or corrupted disk. A replica with an empty directory is `fresh` and does not vote. If
 ///    all members are fresh, the members create the group together. Otherwise the replica becomes
@@ -135,8 +140,12 @@ std::vector<initial_member> find_initial_members(
     const std::map<node_id, recovery_state>& peer_states);
 
 /// Returns how many non-recovering voters, including the leader, must confirm the leadership before
-/// a recovering replica is readmitted. A set of this size intersects every majority, which proves
-/// that a vote forgotten by the recovering replica has not elected a newer leader.
+/// a recovering replica counts again. A set of this size intersects every majority.
+///
+/// Catching up is not enough, because the leader may be deposed without knowing it. Suppose that a
+/// leads epoch 5, b and c elect c in epoch 6, and b loses its disk. Having forgotten epoch 6, b
+/// accepts a as leader and catches up. If b now counted, a and b could commit entries that conflict
+/// with those of c. But a needs the confirmation of two voters other than b, and c rejects epoch 5.
 constexpr std::size_t admission_quorum(std::size_t voters) {
   return voters - majority(voters) + 1;
 }

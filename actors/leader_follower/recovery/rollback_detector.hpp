@@ -3,11 +3,16 @@
 /// rolled-back disk looks intact, so the other replicas remember how far each replica's log was
 /// durable.
 ///
-/// On every start, a replica picks a new random id, called its incarnation. When the leader sees a
-/// new incarnation, it appends a "durable mark" to the log: a note of how far that replica has
-/// stored the log. Once the replica has durably stored this first mark, the leader appends a second
-/// mark that says so. The second mark proves that the disk reached that log position after the
-/// start.
+/// The leader knows how far each follower has acknowledged the log, but that knowledge ends with
+/// the leader. The leader therefore also appends *durable marks* to the log, each of which says
+/// that one replica has stored the log up to some entry. It appends two marks after each start of a
+/// replica, which it recognizes by a new random id, the replica's *incarnation*.
+///
+/// Suppose that b is stopped with a log that ends at entry 100, an image of its disk is taken, and
+/// b starts again. The first mark, in entry 101, says that b has entry 100. That is also true of
+/// the image, but the mark gives b a new entry to store. Once b has done so, the second mark says
+/// that b has entry 101. If the image is restored later, b lacks entry 101, even if no client has
+/// written anything in between.
 ///
 /// Heartbeats and vote requests tell each replica how far its log is known to have been durable. If
 /// the replica's log lacks that position, the disk was rolled back. The replica then stops counting

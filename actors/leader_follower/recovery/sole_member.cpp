@@ -94,7 +94,8 @@ status make_sole_member(const stopped_replica& replica, const std::string& node,
   if (!last_entry_ms) return last_entry_ms.error();
 
   entry_content content;
-  // A new member replays the old configurations too, and would keep an old address from there.
+  // If the log has an address for this node, store the current address. Otherwise a member that
+  // joins later would replay the old configurations, and keep the outdated address.
   const auto* previous = store.configurations.latest().find(node_id_of(node));
   const bool has_address = previous != nullptr && !previous->address.empty();
   content.members = {{node_id_of(node), node, has_address ? address : "", member_kind::voter}};

@@ -1,9 +1,11 @@
 #pragma once
 /// Turns the replica on a stopped node into the only member of its Raft group.
 ///
-/// The replica keeps its whole log, because a follower learns late which entries are committed. A
-/// configuration entry at the end of the log then replaces the members, including the members of
-/// any uncommitted configuration. At its next start, the replica elects itself and commits the log.
+/// The replica keeps its whole log, including the entries that it does not know to be committed.
+/// The lost leader may have committed such an entry and replied to the client, without having told
+/// this follower yet. A new configuration entry at the end of the log replaces the members,
+/// including the members of any uncommitted configuration. At its next start, the replica elects
+/// itself and commits the log.
 ///
 /// This breaks Raft's guarantees: entries that only the other members have are lost. The caller
 /// must keep the former members away (actors/cluster/forced_recovery.hpp). Both functions block,

@@ -19,8 +19,13 @@ bool granter_sync::is_joining() const {
   return std::ranges::count(granters().joining, host_.node().id) > 0;
 }
 
-/// Returns true if the lease file proves that the joining node has never granted a lease since the
-/// move added the node. Otherwise the node may have lost such grants with its disk.
+/// Returns true if the lease file proves that the joining node has granted no lease since the move
+/// added the node, so that it only needs to ask the previous granters. The proof is a file that is
+/// older than the switch to the new granters: the file is from an earlier time as a granter, or has
+/// the id that the assignment names.
+///
+/// Suppose that d replaces a among a, b and c, grants a lease together with b, and loses its disk.
+/// Replies from a and c would not reveal that lease, so d must also ask the current granters.
 bool granter_sync::is_first_merge() const {
   const auto& stored = granter_.durable_record();
   return is_joining() &&

@@ -1,14 +1,18 @@
 #pragma once
-/// Brings one node's lease granter in line with the group's assignment, and reports the node's part
-/// of a move to the controller.
+/// Brings one node's lease granter in line with the group's assignment, the versioned list of the
+/// nodes that grant the lease. While a move changes that list, also reports the node's progress to
+/// the controller.
 ///
-/// A granter merges the promises of other granters (promise_merge.hpp) in three cases:
-///
-/// | case                       | sources                     | grants meanwhile |
-/// |----------------------------|-----------------------------|------------------------------------|
-/// | the granter joins          | the previous granters       | to the holder, once sources agree |
-/// | first start, or lost disk  | current and previous ones   | no | | another granter is removed |
-/// the previous granters       | yes                                |
+/// A granter must know of the leases that were granted without it. It therefore merges the
+/// promises, that is, the stored last grants, of other granters (promise_merge.hpp) in three cases:
+/// - The granter joins. It asks the granters from before the move, and grants nothing until the
+///   merge has ended.
+/// - The granter has no promise, at the first start or after the loss of its disk. It asks the
+///   current granters and, during a move, the previous granters. It grants nothing meanwhile.
+/// - Another granter is removed without a replacement. The granter asks the previous granters, and
+///   keeps granting. Suppose that a, b and c, out of the five granters a to e, have granted a
+///   lease. If a and then b were removed without a merge, d and e would be a majority of c, d and e
+///   that knows neither the lease nor its epoch.
 ///
 /// Sends PromiseQuery and move reports once per heartbeat while work is pending. Receives
 /// PromiseReply. A new version of the assignment restarts the merge.

@@ -92,8 +92,10 @@ bool lease_granter::covers(const rules::lease_grant& promise) const {
 
 void lease_granter::cover(const rules::lease_grant& promise) {
   if (writing_ || covers(promise)) return;
-  // Do not store the promise itself. A durable holder tells a merging granter that this granter has
-  // no valid grant to another node.
+  // Store the next epoch without a holder, which rules out all epochs up to that of `promise`.
+  // Storing `promise` itself would be wrong, because this granter may have a running grant to
+  // another node. promise_merge::agreed_promise() takes a stored holder as proof that no such grant
+  // exists.
   unsaved_grant_ = rules::lease_grant{promise.epoch.next(), {}};
   persist();
 }

@@ -4,10 +4,16 @@
 /// starts each role.
 ///
 /// The granter handles LeaseRequest, LeaseRelease and PromiseQuery, and sends LeaseReply and
-/// PromiseReply. The granter rejects a lease request that names an older assignment, and rejects
-/// all requests until granter_sync has merged the promises of the other granters, and while the
-/// lease file is being written. A write error throws an exception, after which the role supervisor
-/// restarts from the state on disk.
+/// PromiseReply. Besides the rules of lease_rules.hpp, the granter rejects a lease request in three
+/// cases:
+/// - The request names an older version of the assignment, the list of the group's granters. The
+///   requester would count its majority among the wrong nodes.
+/// - The granter does not *count* yet: it is new or has lost its disk, and has not learned the last
+///   grants of the other granters (promise_merge.hpp).
+/// - The lease file is being written.
+///
+/// A write error throws an exception, after which the role supervisor restarts from the state on
+/// disk.
 
 #include <understudy/actor.hpp>
 
@@ -50,7 +56,8 @@ class lease_granter {
   void create_disk_id();
 
   const assignment& granters() const { return granters_; }
-  /// Returns true if the node is a current or previous granter, and has merged the promises.
+  /// Returns true if the node may grant leases: it is a granter, or was one before the move in
+  /// progress, and it has merged the promises of the other granters.
   bool counts() const;
   bool is_writing() const { return writing_; }
   const lease_record& durable_record() const { return durable_; }

@@ -2,15 +2,20 @@
 /// The rules of the majority lease, which guarantees at most one active node in an active-passive
 /// group. The rules use no actors, clocks or I/O.
 ///
-/// Each granter grants the lease to at most one holder at a time. The granter counts the lease
-/// duration on its own clock from the time of the grant. The holder counts on its own clock from
-/// the time of the request, and shortens the duration to allow for the drift of both clocks. The
-/// holder therefore steps down, even when isolated, before any granter can grant the lease to
-/// another node.
+/// The *granters* are the nodes that vote on the lease, and the *holder* is the node to which a
+/// majority of them has granted it. Each granter grants the lease to at most one node at a time.
 ///
-/// A granter writes each new (epoch, holder) pair to disk before replying. The time of the grant is
-/// not written, so a restarted granter cannot tell whether the lease has expired. For one lease
-/// duration after the restart, the granter therefore grants the lease only to the recorded holder.
+/// The holder must stop before any granter is free again, even if the holder is isolated. The
+/// holder therefore measures the lease from its request and subtracts the possible drift of both
+/// clocks, while a granter measures the full duration from its grant. Take a lease of 100 ms and a
+/// drift of 1 %. If a asks at time 0 and b grants at 5 ms, a relies on the grant until 98 ms, and b
+/// rejects other nodes until 105 ms. Each node uses only its own clock.
+///
+/// A grant must also survive a restart. Suppose that a holds the lease with the grants of a and b.
+/// If b restarted and forgot its grant, b and c could make c a second holder. A granter therefore
+/// writes each new (epoch, holder) pair, its *promise*, to disk before replying. Renewals are not
+/// written, so a restarted granter cannot tell whether the lease has expired. For one lease
+/// duration after the restart, it grants the lease only to the recorded holder.
 ///
 /// Source: Gray and Cheriton 1989 for leases, and the promises of Lamport's Paxos for the durable
 /// grants.
@@ -34,8 +39,10 @@ constexpr duration hold_time(duration lease, std::int64_t drift_ppm) {
   return duration{lease.count() / (million + drift_ppm) * (million - drift_ppm)};
 }
 
-/// Returns the assignment whose replicas grant the lease of `group`. Without a placement, all nodes
-/// are granters. A provisional view has no granters, because the group may have moved long ago.
+/// Returns the assignment of `group`: the versioned list of its granters, which are in `replicas`.
+/// If the view has no entry for the group, all nodes are granters. A provisional view, which a node
+/// builds from its configuration file until it receives the cluster's view, has no granters,
+/// because other nodes may have replaced the configured granters long ago.
 assignment granters_of(const cluster_view& view, std::string_view group);
 
 struct lease_grant {
@@ -88,8 +95,13 @@ class lease_tally {
 
   /// Starts a round of lease requests to the replicas of `granters`, and returns the round number.
   std::uint64_t start_round(time_point now, const assignment& granters);
-  /// Records a lease grant from the node `granter`, which the assignment version `since` has added.
-  /// Returns true if a majority has granted the lease in the request round `round`.
+  /// Records a lease grant from the node `granter`. Returns true if a majority has granted the
+  /// lease in the request round `round`.
+  ///
+  /// `since` is the assignment version that added the granter, according to the granter itself. The
+  /// grant is ignored unless the requester's assignment agrees. Suppose that b was removed and
+  /// later added again, and has missed both changes. Then b still grants by its old promise, and
+  /// knows nothing of the leases that were granted without b.
   bool record_grant(std::uint64_t round, node_id granter, std::uint64_t since);
   /// Returns the expiry of the lease, or time_point{} if no majority has granted the lease yet.
   time_point held_until() const { return held_until_; }

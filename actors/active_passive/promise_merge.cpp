@@ -46,8 +46,10 @@ std::optional<lease_grant> promise_merge::agreed_promise(time_point now) const {
 
 std::optional<lease_grant> promise_merge::highest_promise(const lease_grant& own,
                                                           time_point now) const {
-  // The quorum must reply again after the wait, because a candidate may have completed its majority
-  // meanwhile, with a grant that this node has lost.
+  // The sources must reply again after the wait. Suppose that b grants epoch 8 to a candidate,
+  // loses its disk, and begins to merge. Both a and c report epoch 7, and only then does the
+  // candidate's request reach c. The candidate now has a majority, and only the second reply from c
+  // tells b about epoch 8.
   if (!wait_ends_at_ || !has_quorum_since(std::max(*wait_ends_at_, now - hold_time_)))
     return std::nullopt;
   auto highest = own;

@@ -3,10 +3,23 @@
 /// group, when the granter has lost its disk, and when the group loses a granter. The rules use no
 /// actors, clocks or I/O.
 ///
-/// A promise is the durable grant of a granter. The merging granter queries its sources under one
-/// version of the assignment. A source that has replied grants no lease under an older version.
-/// Once the replies intersect every majority of the sources, each earlier lease therefore ends
-/// within one lease duration, and the replies contain the epoch of that lease.
+/// A *granter* is one of the nodes of which a majority grants the lease, and the *assignment* is
+/// the versioned list of these nodes. A granter's *promise* is the epoch and the holder of its last
+/// grant, stored on disk.
+///
+/// Suppose that d replaces a among a, b and c, while a holds the lease in epoch 7 with the grants
+/// of a and b. If d granted at once, c and d would be a majority of b, c and d. They could make c a
+/// second holder, even in the same epoch 7. So d first *merges* the promises of its *sources* a, b
+/// and c:
+/// 1. d asks the sources for their promises. A source replies only if it has the same version of
+///    the assignment as d, and then rejects lease requests that name an older version. Once two
+///    sources have replied, no lease can be obtained or renewed under the old assignment.
+/// 2. d waits for one lease duration, after which all leases of the old assignment have expired.
+/// 3. d asks again, and stores the highest promise. Any two sources include a or b, so d learns of
+///    epoch 7. From now on d *counts*, which means that d may grant the lease.
+///
+/// Steps 2 and 3 are not needed if two sources report the same promise (agreed_promise()). Then d
+/// stores that promise at once, and for one lease duration grants only to its holder.
 ///
 /// Source: the reconfiguration of Vertical Paxos (Lamport, Malkhi and Zhou 2009), with the promise
 /// as the state. docs/internals/elastic.md describes the whole move.
@@ -27,8 +40,11 @@ class promise_merge {
     lease_grant promise;
   };
 
-  /// Creates a merge that needs a quorum of each set in `sources`. A quorum is half of a set if all
-  /// those granters count, and otherwise the whole set. The second case covers the first start.
+  /// Creates a merge that needs replies from each set of granters in `sources`. Half of a set is
+  /// enough, because half intersects every majority, but only granters that have finished their own
+  /// merge are included in that half. Replies from the whole set are always enough. Without that
+  /// rule, a new group, in which no granter has merged yet, could never start. `hold` is
+  /// hold_time().
   promise_merge(std::vector<std::vector<node_id>> sources, duration lease, duration hold)
       : sources_(std::move(sources)), lease_(lease), hold_time_(hold) {}
 
@@ -39,8 +55,10 @@ class promise_merge {
   /// Records a reply that arrived at `now`. Ignores replies of other nodes, and outdated replies.
   void record(node_id from, const reply& received, time_point now);
 
-  /// Returns the promise that half of the first set has recently reported, if there is one. No node
-  /// other than the holder of that promise can have an earlier lease.
+  /// Returns the promise that at least half of the first set of sources has recently reported, or
+  /// nullopt. Only the holder of that promise can still have a lease. Any other node would need a
+  /// grant from one of these sources, and a granter stores a new holder only after its grant to the
+  /// former holder has ended. A joining granter may therefore grant to that holder at once.
   std::optional<lease_grant> agreed_promise(time_point now) const;
   /// Returns the highest of the sources' promises and `own` once all earlier leases have expired,
   /// and nullopt until then. The result names no holder if the promises of its epoch differ.
@@ -54,8 +72,9 @@ class promise_merge {
 
   std::vector<std::vector<node_id>> sources_;
   duration lease_;
-  /// How long a reply is valid. After this time, a source may have lost its disk, recovered under
-  /// an older assignment, and granted a lease.
+  /// How long a reply is valid. A reply says that the source rejects older assignments, which a
+  /// source forgets if it loses its disk. Such a source must merge before it grants again, and its
+  /// merge takes longer than this time.
   duration hold_time_;
   std::map<node_id, reply> replies_;
   std::optional<time_point> wait_ends_at_;

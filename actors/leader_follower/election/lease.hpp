@@ -8,8 +8,14 @@
 /// the request was sent, and shortens the grant by the maximum clock drift. Safety therefore
 /// depends only on clock rates, not on synchronized clocks.
 ///
-/// In the election that a leadership transfer starts, voters vote despite their lease grants. The
-/// leader therefore gives up its lease when it tells a successor to start that election.
+/// Suppose that the leader a sends a request at time 0, and b grants 150 ms when the request
+/// arrives at 10 ms. From 160 ms on, b may help to elect c. If b's reply took until 100 ms and a
+/// measured the grant from then, a would serve reads until 250 ms, and could miss writes that c has
+/// committed.
+///
+/// In the election that a leadership transfer starts, voters vote despite their lease grants, so
+/// the successor can commit writes before the grants expire. The leader therefore gives up its
+/// lease when it tells a successor to start that election.
 ///
 /// Source: Raft thesis (Ongaro 2014), 6.4.1.
 

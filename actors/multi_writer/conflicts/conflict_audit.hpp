@@ -1,10 +1,16 @@
 #pragma once
 /// Searches a log for conflicts that the record store has not reported. Pure: no actor, no I/O.
 ///
-/// The record store reports a conflict when it applies a concurrent entry. After a restart or a
-/// snapshot transfer, the effect of such an entry may have arrived inside a snapshot instead. The
-/// audit therefore follows each record from its first undecided local write, and suspects the
-/// record unless every later write was built on the previous write. A false suspicion is harmless.
+/// The record store reports a conflict when it applies a concurrent entry, but the effect of an
+/// entry can also arrive inside a snapshot. Suppose that a writes a1 while it is cut off, and b
+/// concurrently writes the same record and later compacts its log. Node a then catches up from b's
+/// snapshot. The write a1 may have lost the conflict, but a never applies b's entry, so no conflict
+/// is reported.
+///
+/// The audit runs after a restart and after a snapshot transfer. It follows each record from the
+/// first local write that may still turn out to be lost. The record is a *suspect* unless each
+/// later write was built on the write before it, and the snapshot has left the last write in place.
+/// A false suspicion is harmless: the lost_write_tracker examines the record and finds no loss.
 
 #include "runtime/crdt/records.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"

@@ -102,7 +102,10 @@ conflict_history::lineage conflict_history::trace_lineage(std::size_t count,
   return known;
 }
 
-/// Returns true if the write `id` may have been read, or deleted, before the known lineage starts.
+/// Returns true if the write `id` may belong to the unknown part of the winner's lineage, or may
+/// have been deleted there. Such a write must not be reported as lost. Any of three facts rules
+/// this out: the oldest known ancestor had not seen the write, no unknown write has seen the write,
+/// or the write was observed to be concurrent with the newest unknown ancestor.
 bool conflict_history::may_precede(const crdt::dot& id, const lineage& known) const {
   if (known.oldest != nullptr && !known.oldest->context.covers(id)) return false;
   if (known.unknown_base.none() || id == known.unknown_base) return true;

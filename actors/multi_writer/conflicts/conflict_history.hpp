@@ -1,11 +1,17 @@
 #pragma once
 /// The undecided writes of one record with an unresolved conflict. Pure: no actor, no I/O.
 ///
-/// A complete history is decided by conflict_resolution.hpp. A history has a *gap* if some writes
-/// to the record are unknown, because the log was compacted or because the writes arrived inside a
-/// snapshot. An unknown write may be the link between a known write and the winner. A history with
-/// a gap therefore reports a write as lost only if no unknown ancestor of the winner can have seen
-/// that write. The result may omit lost writes, but never contains a surviving write.
+/// conflict_resolution.hpp decides a complete history: it follows the chain of versions on which
+/// the winning write was built, and reports the writes outside that chain as lost. This class also
+/// handles a history with a *gap*, in which some writes to the record are unknown, because the log
+/// was compacted or because the writes arrived inside a snapshot.
+///
+/// Suppose that a writes a1, b reads a1 and writes b1, and c reads b1 and writes the winner c1. If
+/// a has received b1 only inside a snapshot, the chain from c1 breaks off at b1, and a1 seems lost
+/// although it survives. An operator who replayed a1 would apply that request twice.
+///
+/// A history with a gap therefore reports a write as lost only if no unknown ancestor of the winner
+/// can have seen that write. The result may omit lost writes, but never contains a surviving write.
 
 #include "actors/multi_writer/conflicts/conflict_resolution.hpp"
 

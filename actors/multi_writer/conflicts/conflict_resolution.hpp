@@ -2,16 +2,26 @@
 /// Determines which concurrent writes to a record are lost under last-write-wins. Pure: no actor,
 /// no I/O.
 ///
-/// Each write names its base, the version that its handler read, so the winning version has a
-/// lineage of ancestors. A write outside that lineage is lost. A write that found no record
-/// descends from the delete that it had seen, if any. In a record whose fields merge independently,
-/// each field has its own lineage. A conflict is decided once its writes are causally stable: every
-/// replica has them, and this replica has all entries that the peers had written by then.
+/// Each write names its *base*, the version that its handler read. The winning version, its base,
+/// the base of that base and so on form the winner's *lineage*. A write outside that lineage is
+/// *lost*: its client was told of success, but the record shows no trace of the write.
+///
+/// Suppose that a and b are cut off from each other. Node a writes a1, and then a2 with the base
+/// a1. Node b writes b1, which has the latest timestamp and wins. Only a2 competes with b1
+/// directly, but a1 is lost too. In model tests, reporting only the directly overwritten version
+/// missed half of the lost writes.
+///
+/// The decision must wait. If c has read a2 and written an even later c1 that is still on its way,
+/// c1 wins, a1 and a2 survive, and b1 is lost. A conflict is therefore decided only once its writes
+/// are *causally stable*: every replica has them, and this replica has all entries that the peers
+/// had written by then.
+///
+/// A write that found no record descends from the delete that it had seen, if any. In a record
+/// whose fields merge independently, each field has its own lineage.
 ///
 /// Runs in O(n log n), because a hot record can receive thousands of writes per second. Relies on
-/// each write's causal context including the previous write of the same origin and that write's
-/// context. In model tests, reporting only the directly overwritten version missed half of the lost
-/// writes.
+/// each write's causal context (the version vector of the writes that it had seen) including the
+/// previous write of the same origin and that write's context.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/entry.hpp"
@@ -43,8 +53,10 @@ struct concurrent_write {
 /// Sorts `writes` by timestamp. The resulting order is consistent with causal order.
 void sort_by_time(std::vector<concurrent_write>& writes);
 
-/// Returns the length of the decided prefix of `writes`, which must be sorted. A write is decided
-/// if every replica has the write and all writes after the prefix have seen the write.
+/// Returns how many writes at the front of `writes`, which must be sorted, can be decided now.
+/// Every replica must have these writes, and each later write must have seen all of them. A later
+/// write that is concurrent with one of them is part of the same conflict, and may still change the
+/// winner.
 std::size_t count_stable(const std::vector<concurrent_write>& writes,
                          const crdt::version_vector& stable_vector);
 

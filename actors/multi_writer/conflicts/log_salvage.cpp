@@ -55,7 +55,8 @@ result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
 
 void log_salvage::tick() {
   if (phase_ == phase::reading || phase_ == phase::finished) return;
-  // A retiring replica is never initialized again.
+  // Wait until the replica has been rebuilt from its peers. A replica that a move is removing never
+  // reaches that state, and must salvage its writes before its data is deleted.
   if (!store_.log().is_initialized() && peers_.local_role() != replica_role::retiring) return;
   if (self_.now() < retry_at_) return;
   final_pass_ = has_all_peer_entries();

@@ -234,7 +234,9 @@ void lost_write_tracker::resume_scan() {
 void lost_write_tracker::scan_record(const log_entry& record) {
   const auto type = record_type_of(*record.bytes);
   auto body = record.bytes->substr(type == log_record_type::entry_batch ? 0 : 1);
-  // A crash may have interrupted a snapshot transfer, so received records need not be applied.
+  // A snapshot from a peer hides the individual writes, which leaves a gap in each history. A crash
+  // may have interrupted the transfer, so only the part that this replica has applied is
+  // considered.
   if (type == log_record_type::received_horizon) {
     auto horizon = crdt::version_vector::decode(body).value_or(scanned_applied_);
     horizon.intersect(scanned_applied_);

@@ -1,11 +1,19 @@
 #pragma once
-/// Finds the requests of this node that lost a conflict with a concurrent write, and records the
-/// requests in the loss journal. Runs inside the replica's actor.
+/// Finds the requests of this node that lost a conflict with a concurrent write. Their clients were
+/// told of success, so the tracker records the requests in the loss journal, an on-disk list from
+/// which an operator can replay them. Runs inside the replica's actor.
 ///
-/// A conflict stays unresolved until every replica has all of the concurrent writes. The tracker
-/// scans the log for the writes to each such record, and keeps the undecided writes in a
-/// conflict_history. A scan starts when the stable vector has advanced, at most once per second,
-/// and also before compaction can remove unscanned entries. Histories that may outlive their log
+/// The loser is not known when a conflict appears, because a write that is still on its way may
+/// change the winner (conflict_resolution.hpp). A conflict therefore passes through three stages:
+/// 1. The record store reports concurrent writes to a record, which is now *unresolved*.
+/// 2. A *scan* reads the log, and collects the writes to each unresolved record in a
+///    conflict_history.
+/// 3. The *stable vector*, the version vector of the entries that every replica has, comes to cover
+///    these writes. The history then names the lost writes, and the tracker journals them.
+///
+/// A scan starts when the stable vector has advanced, at most once per second. While a replica is
+/// down, the stable vector stands still, but the log is still compacted. A scan therefore also
+/// starts before compaction can remove unscanned entries, and histories that may outlive their log
 /// entries are saved in a checkpoint file. After a restart and after a snapshot transfer, a scan
 /// also searches for unreported conflicts (conflict_audit.hpp).
 ///

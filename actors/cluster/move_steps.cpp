@@ -78,9 +78,12 @@ std::optional<assignment> advance_multi_writer(assignment row,
   return switched(std::move(row));
 }
 
-/// A switch cannot be undone, because the joining node may have acknowledged writes. The joining
-/// node instead stays a replica that has lost its disk, and a further move can replace the node.
-/// The other replicas have all earlier writes, unless the only replica was replaced.
+/// Before the switch, the joining node is simply dropped. The switch itself cannot be undone. If d
+/// has replaced a among a, b and c, then b and d may have acknowledged a write, and a read from a
+/// and c would miss that write. So d stays a replica, is treated as if it had lost its disk, and
+/// can be replaced by a further move. This is safe because b or c has each write that a majority
+/// acknowledged before the switch. If a was the only replica, no such node exists, and the move
+/// must go on. A move that only removes a replica begins with its switch, and must go on too.
 std::optional<assignment> cancel_multi_writer(assignment row) {
   const bool is_removal = row.joining.empty();
   if (row.step == move_step::switching && (is_removal || row.replicas.size() == 1))
@@ -109,9 +112,10 @@ std::optional<assignment> advance_lease(assignment row, std::span<const move_rep
   return without_move(std::move(row));
 }
 
-/// The joining node may have granted leases after the switch, so the cancellation is then a move
-/// back, in which the former granter merges again. A removal cannot be reversed in this way,
-/// because the remaining granters alone may not know the highest promise yet.
+/// After the switch from a to d, d may have granted a lease of which a knows nothing. The
+/// cancellation is then a move from d back to a, in which a learns the newest grants like any
+/// joining node (promise_merge.hpp). A move that only removes a cannot be reversed in this way: a
+/// would ask only the remaining granters, which may not have learned the newest grant yet.
 std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
   if (row.step == move_step::copying) return without_move(std::move(row));
   if (row.joining.empty()) return std::nullopt;

@@ -1,8 +1,16 @@
 #pragma once
-/// The state machine of a move: how the controller changes one assignment from step to step. Each
-/// step is a new version of the assignment, so a new controller simply continues. Pure.
+/// The state machine of a move. An *assignment* is the versioned list of the nodes that store one
+/// partition, or that grant one lease (cluster_view.hpp). A *move* adds one node to that list,
+/// removes one node, or both. Pure.
 ///
-/// A move adds one node, removes one node, or both. The table shows the replacement of a by d.
+/// The controller, the one actor that edits assignments, publishes each step as a new version of
+/// the assignment. The nodes do the work and send reports, from which the controller derives the
+/// next step. The assignment holds the whole state of the move, so a new controller simply
+/// continues.
+///
+/// The table shows the replacement of a by d. In the step `copying`, d prepares while the old
+/// replicas serve. The step `switching` begins with the *switch*, which puts d on the list in place
+/// of a. The node a is then *retiring*: it keeps its data until the other nodes no longer need it.
 ///
 /// | kind         | step      | replicas | ends when                                             |
 /// |--------------|-----------|----------|-------------------------------------------------------|
@@ -32,7 +40,10 @@ std::optional<assignment> begin_move(group_kind kind, const assignment& current,
 std::optional<assignment> advance_move(group_kind kind, const assignment& current,
                                        std::span<const move_report> reports, std::uint64_t version);
 
-/// Returns to the replicas before the move in progress. A cancellation is a newer assignment.
+/// Gives up the move in progress. Some nodes may have acted on the move already, so a cancellation
+/// is a newer assignment, never a return to an older version. The result has the replicas from
+/// before the move, unless a multi-writer move has passed the switch. Returns nullopt if there is
+/// no move, or if the move can no longer be cancelled.
 std::optional<assignment> cancel_move(group_kind kind, const assignment& current,
                                       std::uint64_t version);
 

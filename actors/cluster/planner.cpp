@@ -35,10 +35,11 @@ struct node_traffic {
 
 /// Computes one plan.
 ///
-/// The round finds each change without regard to the limit of moves per node. A change that exceeds
-/// the limit is deferred: the change counts as done for the rest of the round, but does not start.
-/// A busy node therefore never causes a move to the second-best node, which a later move would
-/// undo.
+/// The round chooses the best node for each change, even if that node is already at its limit of
+/// concurrent moves. Such a change is *deferred*: the rest of the round treats the change as done,
+/// but the change does not start. Suppose that a is the emptiest node, and is busy. If the round
+/// chose the second-best node b instead, a later round would move the replica on from b to a, and
+/// the data would be copied twice.
 class planning_round {
  public:
   planning_round(const cluster_view& view, const absences& absent)
@@ -207,8 +208,10 @@ class planning_round {
     if (joining == current.joining.end()) return;
     const auto next = cancel_move(group.placement.kind, current, view_.version);
     if (!next) return;
-    // A cancelled Raft move is a move back. If that move also waits for an absent node, only the
-    // Raft log knows which direction needs neither node. The directions then take turns.
+    // A cancelled Raft move is a move back, which may wait for an absent node too. Suppose that d
+    // replaces a, and both are absent. If d is not a voter yet, only the move back can finish. If a
+    // has already been removed, only the move forward can finish. The planner cannot see the Raft
+    // log, so it tries each direction in turn, for `reversal_period_ms`.
     for (const auto other : next->joining) {
       if (facts_of(other).is_present) continue;
       const auto absent_ms = std::max(facts_of(*joining).absent_ms, facts_of(other).absent_ms);

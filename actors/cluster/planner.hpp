@@ -1,9 +1,24 @@
 #pragma once
 /// Decides which nodes store each partition. Pure: no actor, no clock, no I/O.
 ///
-/// The planner works in this order: repair, drain, placement rules, balance of replicas, balance of
-/// first replicas. The planner balances replica counts per weight, never measured load.
-/// group_layout.hpp has the placement rules, and docs/internals/elastic.md has the reasons.
+/// The cluster view has one *assignment* for each partition, which lists the partition's replicas
+/// in the order of preference. The *placement* of a group, such as a service, holds the assignments
+/// of all its partitions. The planner proposes *moves*, each of which adds one node to an
+/// assignment, removes one node, or both. The controller carries out the moves (move_steps.hpp).
+///
+/// A partition has one move at a time, so the planner looks for the most urgent changes first:
+/// 1. Cancel moves whose joining node stays *absent*, which means that the controller does not hear
+///    the node.
+/// 2. Repair: replace the replicas on *lost* nodes. A node is lost if it has been absent for
+///    cluster_view::rebuild_after_ms, or if it is absent and an operator has removed it.
+/// 3. Drain: move the replicas off the nodes that an operator drains or removes.
+/// 4. Grow or shrink each partition to the wanted number of replicas.
+/// 5. Spread the replicas of each partition over hosts and zones (group_layout.hpp).
+/// 6. Balance the number of replicas per node, in proportion to the nodes' weights. The planner
+///    never uses measured load.
+/// 7. Balance the first replicas of the assignments, which lead or execute forwarded requests.
+///
+/// docs/internals/elastic.md has the reasons for these rules.
 
 #include "runtime/cluster/cluster_view.hpp"
 

@@ -23,8 +23,10 @@ std::vector<node_id> assigned_nodes(bootstrap_actor* self) {
   return self->group().assignment_or_all_nodes().involved_nodes();
 }
 
-/// Returns the recovery states of the other assigned nodes. A node outside `initial` starts as
-/// recovering even in a group that does not exist yet, so only its right to vote is evidence.
+/// Returns the recovery states of the other assigned nodes. A recovering peer normally proves that
+/// the group exists. But a node that a move has added, and which is therefore not in `initial`,
+/// starts as recovering even if the group was never created. Such a node is reported as fresh until
+/// it may vote.
 std::map<node_id, recovery_state> assigned_peer_states(bootstrap_actor* self,
                                                        const std::vector<node_id>& initial) {
   std::map<node_id, recovery_state> states;

@@ -4,7 +4,9 @@
 /// nodes. Meanwhile the replica neither votes nor accepts entries, and client requests are
 /// redirected.
 ///
-/// The replica becomes a follower in one of three ways:
+/// The polled nodes are the nodes of the partition's assignment: its replicas according to the
+/// cluster view, and any nodes that are being added or removed. The replica becomes a follower in
+/// one of three ways:
 /// - If all nodes of the assignment have empty directories, the initial replicas create a new group
 ///   together. The first start of a cluster therefore waits until these nodes are reachable.
 /// - If another node has created the group and lists this data directory among the initial members,

@@ -196,7 +196,9 @@ void conf_changer::resume() {
         f.node == target ? pending_->change->action == conf_change_action::promote : f.is_voter();
     return !remains_voter || f.contact.round() >= pending_->round;
   };
-  // A move does not wait for a voter that is down, which would prolong the time with four voters.
+  // A move continues as soon as a majority of the new voters has confirmed, and does not wait for a
+  // voter that is down. While one of three voters is being replaced, the group has four voters and
+  // needs three of them, so that phase should be short.
   const bool is_possible =
       !pending_->from && evaluate(*pending_).verdict == conf_change_verdict::propose;
   if (is_possible || std::ranges::all_of(self_->state.followers, has_confirmed) ||

@@ -2,16 +2,24 @@
 /// The rules by which a Raft group follows its assignment in the cluster view. Pure: no actor, no
 /// clock, no I/O. The leader carries out the steps (replica_mover.hpp).
 ///
-/// A move is a difference to the members in the log: the leader adds each joining node as a
-/// learner, promotes the learner, and then removes each retiring node. Every step is one
+/// Two lists name the nodes of a group. The *assignment* is the wanted list. The cluster's
+/// controller publishes it in numbered versions, which reach each node with some delay
+/// (cluster_view.hpp). The *configuration* is Raft's own list of members, in the log. A *move*
+/// brings the configuration in line with the assignment: the leader adds each *joining* node as a
+/// learner, promotes the learner, and then removes each *retiring* node. Every step is one
 /// single-server change, which the rules of configuration.hpp must allow. The next step depends
-/// only on the assignment and the latest configuration, so a new leader simply continues.
+/// only on the two lists, so a new leader simply continues.
 ///
-/// Invariants:
-/// - Each configuration stores the newest assignment version that its leader knew, and a leader
-///   ignores older assignments. A leader with a stale view therefore never undoes a newer move.
-/// - A move ends only when a committed configuration has the final members and the assignment's
-///   version. The retiring nodes delete their data after that.
+/// Invariant: a leader ignores an assignment that is older than the version stored in the latest
+/// configuration. Suppose that version 5 adds d to a, b and c, and version 6 cancels that move. The
+/// leader a removes d again, and d deletes its data. If b, which still has version 5, now becomes
+/// leader, b would add d once more. But a has stored version 6 in the configuration, so b waits for
+/// a newer view. For this reason, a leader records the version even if no member changes.
+///
+/// Invariant: a move ends only when the configuration with the final members and the assignment's
+/// version is committed. A retiring node deletes its data when the move ends. If its removal were
+/// still uncommitted, a new leader could truncate that entry, and the node would be a voter again,
+/// without its log.
 ///
 /// Source: Raft thesis (Ongaro 2014), 4.4; the partition reconfiguration of Redpanda.
 
@@ -60,8 +68,13 @@ bool is_joining(const assignment& target, node_id node);
 /// Returns true if the move in `target` removes `node`.
 bool is_retiring(const assignment& target, node_id node);
 
-/// Returns the nodes that may bootstrap the group: the initial replicas, including retiring ones.
-/// Returns no node once a move has proven that the group exists.
+/// Returns the nodes that may bootstrap the group, that is, create it with an empty log. These are
+/// the replicas of the first assignment, even if a move is removing them. Returns no node once a
+/// move has ended, which proves that the group exists.
+///
+/// Suppose that the only replica has moved from a to d, and d loses its disk. All assigned nodes
+/// are now empty, just as at the first start. If d could bootstrap, d would serve an empty
+/// partition, and hide the loss.
 std::vector<node_id> initial_replicas(const assignment& target);
 
 /// Returns true if an operator has removed `node`, which the committed configuration `committed`

@@ -43,8 +43,9 @@ std::string describe_unready(leader_actor* self, const assignment& target,
       learner.sync.lag(contact.last_reply_at(), self->now()) >
           self->group().acknowledge.in_sync_lag)
     return "copying the records to " + name;
-  // A node with a stale view may still run the replica of an earlier assignment, which the node
-  // will delete. As a voter, that replica would lose its disk.
+  // Suppose that one move removed d, and this move adds d again. If d has missed both views, d
+  // still runs its old replica, which may look caught up. But d deletes that replica when the new
+  // view arrives. If d were a voter by then, it would forget its votes and acknowledged entries.
   if (learner.disk.added_at() != target.since(learner.node))
     return "waiting for " + name + " to replace its former replica";
   return {};

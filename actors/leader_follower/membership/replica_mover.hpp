@@ -1,7 +1,9 @@
 #pragma once
-/// The Raft leader's side of a move. The mover derives the next step from the partition's
-/// assignment (move_rules.hpp), passes the membership change to the conf_changer, and reports the
-/// progress to the controller. A retiring leader hands over through the leader_balancer.
+/// The Raft leader's side of a move, which adds a node to the group, removes a node, or both. The
+/// mover derives the next step from the partition's assignment, the list of nodes that the
+/// controller wants (move_rules.hpp). It passes the membership change to the conf_changer, and
+/// reports the progress to the controller. A leader that is to be removed hands over through the
+/// leader_balancer.
 ///
 /// The mover has no state, so a move continues after any change of the leader or the controller.
 /// The group does not quiesce during a move, because the heartbeats repeat steps and reports.

@@ -1,5 +1,7 @@
-// A move replaces the replica a by the node d in three steps. Each step is one version of the
-// assignment, and only messages between equal versions count toward a quorum.
+// A move replaces the replica a by the node d in three steps. For each step, the controller
+// publishes a new version of the assignment, the list of the partition's nodes. Entries flow
+// between all nodes, but a node accepts an answer for a quorum only from a peer that has the same
+// version. move_rules.hpp defines the terms.
 //
 // | step         | replicas | ends when                                                         |
 // |--------------|----------|-------------------------------------------------------------------|
@@ -7,9 +9,18 @@
 // | 2. Switch    | b c d    | that directory has merged with a majority of a, b and c           |
 // | 3. Hand over | b c d    | a majority of the replicas has all entries of a                   |
 //
-// A majority of b, c and d either contains d, which has every earlier write, or is also a majority
-// of a, b and c. In both cases a previous majority has stored the new assignment, so the previous
-// assignment can acknowledge nothing more. An addition has no step 3. A removal has no step 1, and
+// Nodes learn of the switch at different times, so a may still use the old replicas while c already
+// uses the new replicas. A read under the new version nevertheless sees every write that a majority
+// acknowledges under the old version:
+// - If the read quorum contains d, then d has completed step 2. It has copied the entries of two of
+//   a, b and c, after these two had adopted the new version.
+// - Otherwise the read quorum is b and c, which are themselves two of a, b and c with the new
+//   version.
+//
+// In both cases, one of the two nodes has each write of the old version. No further write can reach
+// a majority under the old version, because at most one of its three replicas still follows it.
+//
+// A move that only adds a node has no step 3. A move that only removes a node has no step 1, and
 // its step 2 copies the earlier writes to a majority of the remaining replicas.
 #include "actors/multi_writer/moves/move_participant.hpp"
 
@@ -72,8 +83,10 @@ std::optional<move_report> move_participant::advance() {
 
 // -- 1. Copy
 
-/// The copy proves nothing, and only keeps the switch short. A switch cannot be undone, so the copy
-/// also waits until enough replicas for the merge are reachable.
+/// Lets the joining node catch up before any quorum depends on it. Safety does not need this step,
+/// but the partition is one replica short from the switch until the merge, and the copy keeps that
+/// time short. A switch cannot be undone, so the step also waits until enough replicas for the
+/// merge are reachable.
 move_report move_participant::copy_records() {
   auto& log = store_.log();
   if (log.directory_id() == 0 && !std::exchange(is_drawing_id_, true))
@@ -98,8 +111,11 @@ move_report move_participant::copy_records() {
 
 // -- 2. Switch
 
-/// A directory that has counted and was then lost may have acknowledged writes that no majority of
-/// the previous replicas has. Such a directory has another id.
+/// The assignment names the id of the directory that has completed step 1, and only that directory
+/// may rely on the previous replicas. Suppose that d has merged, b and d acknowledge the write x,
+/// and d then loses its disk. If the empty directory merged with a and c, which never saw x, a read
+/// from c and d would miss x. The empty directory has another id, and so has to catch up like any
+/// replica that has lost its disk.
 bool move_participant::is_switching_in() const {
   const auto& nodes = group_.assignment;
   const auto& log = store_.log();
@@ -132,7 +148,10 @@ move_report move_participant::spread_earlier_writes() {
 
 // -- 3. Hand over
 
-/// The replica executes nothing any more, so later entries come from nodes that keep them.
+/// Keeps the removed replica until its data may be deleted. With W=1, this replica may have the
+/// only copy of an acknowledged write, so a majority of the new replicas must first store its
+/// entries. One sample of the entries is enough: the replica no longer executes requests, so any
+/// later entry comes from another node, which has its own copy.
 move_report move_participant::hand_over() {
   if (mutant(bug::retired_without_hand_over)) return completed();
   if (!step_.local_entries) step_.local_entries = store_.records().applied();
@@ -148,8 +167,10 @@ move_report move_participant::hand_over() {
   return completed();
 }
 
-/// Only this node journals its requests that lost a conflict. The wait is bounded, because an
-/// unreachable replica must not block the move.
+/// Returns true while the replica should stay in order to record its lost writes. If a write of
+/// this node loses a conflict, no other node adds that write to the loss journal
+/// (lost_write_tracker.hpp). A conflict is decided only with all replicas, so the wait is bounded:
+/// an unreachable replica must not block the move.
 bool move_participant::awaits_lost_writes() {
   if (step_.is_done || lost_writes_.has_decided(*step_.local_entries)) return false;
   const bool is_catching_up =

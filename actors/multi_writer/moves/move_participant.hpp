@@ -1,5 +1,6 @@
 #pragma once
-/// The part of one multi-writer replica in a move. Runs inside the replica's actor.
+/// The part of one multi-writer replica in a move, which adds a node to a partition, removes a
+/// node, or both. Runs inside the replica's actor. move_rules.hpp defines the terms.
 ///
 /// Anti-entropy carries all data, because joining and retiring nodes are ordinary peers. The
 /// participant only observes the peers (peer_table.hpp), decides when the node has completed the
@@ -35,10 +36,13 @@ class move_participant {
   /// Records that a client has sent a request. A retiring replica stays for the client's retries.
   void record_request() { last_request_at_ = self_.now(); }
 
-  /// Returns true if the switch has made this very directory a replica, and the directory does not
-  /// count yet. Any other new directory follows the rules for a lost disk.
+  /// Returns true if this node has just become a replica by a move, does not count toward quorums
+  /// yet, and still has the directory into which it copied the records. has_merged() then decides
+  /// when the node counts. With any other new directory, the node catches up as after the loss of a
+  /// disk.
   bool is_switching_in() const;
-  /// Returns true if the directory has merged with enough previous replicas to count.
+  /// Returns true if this node has copied enough from the previous replicas to count toward
+  /// quorums.
   bool has_merged() const;
 
  private:

@@ -2,9 +2,17 @@
 /// The rules by which the replicas of a multi-writer partition follow a move. Pure: no actor, no
 /// clock, no I/O. move_participant.cpp shows the protocol from top to bottom.
 ///
-/// Invariant: every majority of the replicas that count has each write that a quorum acknowledged.
-/// Between two moves, a majority of the replicas stores each such write, where a replica that does
-/// not count yet will receive the write before it counts.
+/// An *assignment* is the versioned list of the nodes that store one partition (cluster_view.hpp).
+/// A *move* adds a node to that list, removes a node, or both. The *switch* is the version in which
+/// the new list takes the place of the *previous replicas*. *Earlier writes* are the writes that
+/// were acknowledged under older versions.
+///
+/// A replica *counts* if its answers may be part of a read quorum or a write quorum. A new replica
+/// does not count until it has caught up and has marked its data directory as *initialized*.
+///
+/// Invariant: read and write quorums intersect, also across a move. In any majority of the replicas
+/// whose members all count, at least one member has each write that a majority has acknowledged.
+/// The functions below show the failures that would break this invariant.
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/crdt/version_vector.hpp"
@@ -30,7 +38,9 @@ replica_role role_in(const assignment& nodes, node_id node);
 /// replica before the switch of the move in progress.
 bool is_source(const assignment& nodes, node_id node);
 
-/// Returns a hash of the set of replicas.
+/// Returns a hash of the set of replicas. Peers compare the hash as well as the version, because
+/// nodes that first started from different configuration files have different replicas under the
+/// same version.
 std::uint64_t replicas_hash(const assignment& nodes);
 
 /// Returns the number of nodes, out of `replicas`, that intersect every majority.
@@ -38,7 +48,8 @@ constexpr std::size_t intersecting_count(std::size_t replicas) {
   return (replicas + 1) / 2;
 }
 
-/// The entries of a node with an initialized directory that follows the current assignment.
+/// The log entries that one node is known to have. Only describes a node whose directory is
+/// initialized, and that has adopted the same version of the assignment as the local node.
 struct replica_entries {
   node_id node;
   /// The durable entries at some time after the node had adopted the assignment. These entries
@@ -47,8 +58,15 @@ struct replica_entries {
   crdt::version_vector durable = {};
 };
 
-/// Returns true if `durable` has the earlier writes of enough previous replicas to intersect every
-/// previous quorum. Earlier assignments can then acknowledge nothing that `durable` lacks.
+/// Returns true if a joining node, which has stored the entries `durable`, may begin to count. The
+/// node must have *merged* with at least half of the previous replicas: it must have every entry
+/// that each of them had after adopting the switch.
+///
+/// Suppose that d replaces a among a, b and c, and that only a and b have stored the acknowledged
+/// write x. If d counted at once, or after merging with c alone, a read from c and d would reach a
+/// majority of b, c and d, and would miss x. Any two previous replicas include a or b, so d
+/// receives x from them. Nor can d miss a write that comes later: these two replicas no longer
+/// acknowledge writes under the old version, and the third replica alone is no majority.
 bool has_merged_with_previous(const assignment& nodes, const crdt::version_vector& durable,
                               std::span<const replica_entries> known);
 
@@ -56,10 +74,16 @@ bool has_merged_with_previous(const assignment& nodes, const crdt::version_vecto
 bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries,
                     std::span<const replica_entries> known);
 
-/// Returns true if a majority of the replicas has stored the earlier writes of a majority.
+/// Returns true if a move that only removes a replica may end. Each earlier write must first be on
+/// a majority of the remaining replicas.
 ///
-/// A removal needs this step. A write on three of five replicas may be on only two of the remaining
-/// four. Every majority of the four still sees the write, but would not after a further removal.
+/// Suppose that a, b and c, out of the five replicas a to e, have stored the write x. After the
+/// removal of a, x is on two of four replicas, and every majority of three still sees x. But if b
+/// were removed next, d and e would be a majority of c, d and e, and would miss x.
+///
+/// No node knows which writes were acknowledged, but each such write is on at least one member of
+/// any majority. The function therefore looks for a majority of replicas whose `at_adoption`
+/// entries have all been copied to a majority.
 bool are_earlier_writes_on_majority(const assignment& nodes,
                                     std::span<const replica_entries> known);
 

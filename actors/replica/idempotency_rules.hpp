@@ -17,9 +17,10 @@ inline constexpr std::size_t idempotent_reply_bytes_max = 128u << 10;
 /// Returns the key under which the result of `request` is cached, or 0 if the request has no
 /// idempotency key.
 ///
-/// The scope of a client's key is the entity that the request calls, or else the records that the
-/// request declares. Requests with the same scope always reach the same partition, so the outcome
-/// does not depend on the number of partitions.
+/// Two requests with the same idempotency key are the same request only if they have the same
+/// *scope*: the same user, and the same entity or, without an entity, the same declared records.
+/// Requests with the same scope always reach the same partition, so the outcome does not depend on
+/// the number of partitions.
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
 
 /// Returns the part of `reply` that is kept for a retry: the whole reply, or nothing if it is too

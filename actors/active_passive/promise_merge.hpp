@@ -18,8 +18,14 @@
 /// 3. d asks again, and stores the highest promise. Any two sources include a or b, so d learns of
 ///    epoch 7. From now on d *counts*, which means that d may grant the lease.
 ///
-/// Steps 2 and 3 are not needed if two sources report the same promise (agreed_promise()). Then d
-/// stores that promise at once, and for one lease duration grants only to its holder.
+/// Step 3 asks again because the first replies can miss a lease. Suppose that the merging granter
+/// has lost its disk just after granting epoch 8 to a candidate. The sources still report epoch 7,
+/// and only then does the candidate's request reach one of them. Together with the forgotten grant,
+/// the candidate has a majority, which only the second replies reveal.
+///
+/// A joining granter that has not lost its disk skips steps 2 and 3 if two sources report the same
+/// promise (agreed_promise()). It stores that promise at once, and for one lease duration grants
+/// only to the promise's holder.
 ///
 /// Source: the reconfiguration of Vertical Paxos (Lamport, Malkhi and Zhou 2009), with the promise
 /// as the state. docs/internals/elastic.md describes the whole move.
@@ -40,11 +46,15 @@ class promise_merge {
     lease_grant promise;
   };
 
-  /// Creates a merge that needs replies from each set of granters in `sources`. Half of a set is
-  /// enough, because half intersects every majority, but only granters that have finished their own
-  /// merge are included in that half. Replies from the whole set are always enough. Without that
-  /// rule, a new group, in which no granter has merged yet, could never start. `hold` is
-  /// hold_time().
+  /// Creates a merge that needs replies from each set of granters in `sources`. There are at most
+  /// two sets, in this order: the previous granters, during a move, and the current granters, if
+  /// the merging granter may have forgotten grants of its own (granter_sync.cpp).
+  ///
+  /// Half of a set is enough, because half intersects every majority, but only granters that have
+  /// finished their own merge are included in that half. Replies from the whole set are always
+  /// enough. Without that rule, a new group, in which no granter has merged yet, could never start.
+  /// `hold` is hold_time(), slightly less than `lease`. A reply is *recent* for that long after its
+  /// query was sent.
   promise_merge(std::vector<std::vector<node_id>> sources, duration lease, duration hold)
       : sources_(std::move(sources)), lease_(lease), hold_time_(hold) {}
 
@@ -55,10 +65,14 @@ class promise_merge {
   /// Records a reply that arrived at `now`. Ignores replies of other nodes, and outdated replies.
   void record(node_id from, const reply& received, time_point now);
 
-  /// Returns the promise that at least half of the first set of sources has recently reported, or
-  /// nullopt. Only the holder of that promise can still have a lease. Any other node would need a
-  /// grant from one of these sources, and a granter stores a new holder only after its grant to the
-  /// former holder has ended. A joining granter may therefore grant to that holder at once.
+  /// Returns the promise on which at least half of the previous granters agree, or nullopt. Uses
+  /// only replies to queries of the last `hold_time_`, from granters that have finished their own
+  /// merge. The result is meaningful only if the previous granters are the only set of sources.
+  ///
+  /// Only the holder of that promise can still have a lease of the old assignment. Any other node
+  /// would need a grant from one of the agreeing granters, and a granter stores a new holder only
+  /// after its grant to the former holder has ended. A joining granter may therefore grant to that
+  /// holder at once.
   std::optional<lease_grant> agreed_promise(time_point now) const;
   /// Returns the highest of the sources' promises and `own` once all earlier leases have expired,
   /// and nullopt until then. The result names no holder if the promises of its epoch differ.

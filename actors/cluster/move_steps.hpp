@@ -12,14 +12,19 @@
 /// replicas serve. The step `switching` begins with the *switch*, which puts d on the list in place
 /// of a. The node a is then *retiring*: it keeps its data until the other nodes no longer need it.
 ///
-/// | kind         | step      | replicas | ends when                                             |
-/// |--------------|-----------|----------|-------------------------------------------------------|
-/// | raft         | switching | b c d    | the leader has committed the new members              |
-/// | multi_writer | copying   | a b c    | d has copied the records                              |
-/// |              | switching | b c d    | d has merged with a majority of a, b and c            |
-/// |              | none      | b c d    | a retires once a majority has all entries of a        |
-/// | lease        | copying   | a b c    | d has reported the id of its lease file               |
-/// |              | switching | b c d    | d has the highest promise of a majority of a, b and c |
+/// | kind         | step      | replicas | ends when                                         |
+/// |--------------|-----------|----------|---------------------------------------------------|
+/// | raft         | switching | b c d    | the leader has committed the new members          |
+/// | multi_writer | copying   | a b c    | d has copied the records                          |
+/// |              | switching | b c d    | d has merged with at least half of a, b and c     |
+/// | lease        | copying   | a b c    | d has reported the id of its lease file           |
+/// |              | switching | b c d    | d has the promises of at least half of a, b and c |
+///
+/// After `switching`, the step is `none`: the move is over, and the next move may begin. In a Raft
+/// group or a lease group, the assignment drops a at the same time. In a multi-writer partition, a
+/// remains retiring until it reports that a majority of the replicas has all its entries (the step
+/// "Hand over" in move_participant.cpp). Only then does the assignment drop a, which may now delete
+/// its data.
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/node/controller_client.hpp"

@@ -73,7 +73,7 @@ enum class move_step : std::uint8_t {
   /// Multi-writer: the joining node copies the records, and counts toward no quorum.
   copying,
   /// Raft: the leader adds the joining nodes and removes the retiring nodes. Multi-writer and
-  /// lease: the joining node merges with a majority of the previous replicas.
+  /// lease: the joining node merges with at least half of the previous replicas.
   switching,
 };
 

@@ -19,8 +19,13 @@
 /// toward quorums until it has caught up (recovery_state.hpp). A rollback to a point after the
 /// newest known position is not detected. Snapshots do not contain marks.
 ///
-/// Invariant: a mark remains true even if the mark's entry is truncated, so marks are never
-/// retracted.
+/// Invariant: a mark states what a disk has once stored, so it remains true, and is never
+/// retracted, even if the entry that contains the mark is truncated.
+///
+/// A newer leader may also truncate the entry to which a mark points. A position therefore includes
+/// the entry's epoch, and a replica ignores the position if its own log ends in a later epoch. A
+/// false alarm remains possible between the truncation and the arrival of the first entry of a
+/// later epoch. The replica then recovers as it would after a real rollback.
 
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/roles.hpp"

@@ -19,9 +19,11 @@
 /// A write that found no record descends from the delete that it had seen, if any. In a record
 /// whose fields merge independently, each field has its own lineage.
 ///
-/// Runs in O(n log n), because a hot record can receive thousands of writes per second. Relies on
-/// each write's causal context (the version vector of the writes that it had seen) including the
-/// previous write of the same origin and that write's context.
+/// The result is correct only if an origin never forgets what it has seen. If a writes a1 and then
+/// a2, the causal context of a2 (the version vector of the writes that a2 had seen) must cover both
+/// a1 and the context of a1. The search for the winner can then skip all but the last write of each
+/// origin. The decision runs in O(n log n) for n writes, which matters because a hot record can
+/// receive thousands of writes per second.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/entry.hpp"

@@ -6,7 +6,7 @@
 // | step         | replicas | ends when                                                         |
 // |--------------|----------|-------------------------------------------------------------------|
 // | 1. Copy      | a b c    | d is close to the replicas, and reports the id of its directory   |
-// | 2. Switch    | b c d    | that directory has merged with a majority of a, b and c           |
+// | 2. Switch    | b c d    | that directory has merged with at least half of a, b and c        |
 // | 3. Hand over | b c d    | a majority of the replicas has all entries of a                   |
 //
 // Nodes learn of the switch at different times, so a may still use the old replicas while c already
@@ -111,11 +111,14 @@ move_report move_participant::copy_records() {
 
 // -- 2. Switch
 
-/// The assignment names the id of the directory that has completed step 1, and only that directory
-/// may rely on the previous replicas. Suppose that d has merged, b and d acknowledge the write x,
-/// and d then loses its disk. If the empty directory merged with a and c, which never saw x, a read
-/// from c and d would miss x. The empty directory has another id, and so has to catch up like any
-/// replica that has lost its disk.
+/// Merging with half of the previous replicas yields the earlier writes, but not the writes that d
+/// itself has acknowledged since the switch. Suppose that d has merged, b and d acknowledge the
+/// write x, and d then loses its disk. If the empty directory counted after merging with a and c,
+/// which never saw x, a read from c and d would miss x.
+///
+/// The assignment therefore names the id of the directory that has completed step 1, and only that
+/// directory may begin to count after such a merge. The empty directory has another id, and so has
+/// to catch up like any replica that has lost its disk.
 bool move_participant::is_switching_in() const {
   const auto& nodes = group_.assignment;
   const auto& log = store_.log();

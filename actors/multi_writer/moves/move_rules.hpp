@@ -60,7 +60,8 @@ struct replica_entries {
 
 /// Returns true if a joining node, which has stored the entries `durable`, may begin to count. The
 /// node must have *merged* with at least half of the previous replicas: it must have every entry
-/// that each of them had after adopting the switch.
+/// that each of them had after adopting the switch. Half is enough, because it intersects every
+/// majority: two of three replicas, but also two of four.
 ///
 /// Suppose that d replaces a among a, b and c, and that only a and b have stored the acknowledged
 /// write x. If d counted at once, or after merging with c alone, a read from c and d would reach a
@@ -81,9 +82,11 @@ bool is_on_majority(const assignment& nodes, const crdt::version_vector& entries
 /// removal of a, x is on two of four replicas, and every majority of three still sees x. But if b
 /// were removed next, d and e would be a majority of c, d and e, and would miss x.
 ///
-/// No node knows which writes were acknowledged, but each such write is on at least one member of
-/// any majority. The function therefore looks for a majority of replicas whose `at_adoption`
-/// entries have all been copied to a majority.
+/// No node knows which writes were acknowledged, but any majority of the remaining replicas has all
+/// of them between its members. The function therefore takes the entries that each remaining
+/// replica had after adopting the switch (replica_entries::at_adoption), and calls the replica done
+/// once a majority of the remaining replicas has stored these entries. The move may end when a
+/// majority of the remaining replicas is done.
 bool are_earlier_writes_on_majority(const assignment& nodes,
                                     std::span<const replica_entries> known);
 

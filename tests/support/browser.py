@@ -1,58 +1,12 @@
-"""A headless Chromium that is driven through WebDriver, and helpers for the tests that use the browser."""
+"""A headless Chromium that is driven through WebDriver."""
 
 import base64
-import http.client
-import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
-import time
 
-PATIENCE_S = 120  # Only catches hangs.
-port_claims = []
-
-
-def wait_for(what, condition):
-    """Polls `condition` until it returns a true value, and returns that value."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out while waiting for {what}")
-        time.sleep(0.05)
-    return value
-
-
-def free_port():
-    """Claims a port below the ephemeral range, in the same way as runtime/net/free_ports.cpp."""
-    for i in range(20000):
-        port = 12000 + (os.getpid() * 997 + i) % 20000
-        claim = socket.socket(socket.AF_UNIX)
-        try:
-            claim.bind(f"\0understudy-port-{port}".ljust(108, "\0"))
-            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-                with socket.socket(type=kind) as probe:
-                    probe.bind(("127.0.0.1", port))
-        except OSError:
-            claim.close()
-            continue
-        port_claims.append(claim)
-        return port
-    raise RuntimeError("no free port on loopback")
-
-
-def request(port, method, path, body=None, headers=None):
-    """Returns the status and the JSON of the response, or (None, None) if there is no response."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
-    try:
-        connection.request(method, path, None if body is None else json.dumps(body), headers or {})
-        response = connection.getresponse()
-        return response.status, json.load(response)
-    except (OSError, http.client.HTTPException):
-        return None, None
-    finally:
-        connection.close()
+from cluster import free_port, request, wait_for
 
 
 def find_program(*names):

@@ -5,21 +5,18 @@ usage: backup.py BIN_DIRECTORY [--replication PATTERN] [--value-bytes N] [--mib 
 """
 import argparse
 import os
+import pathlib
 import socket
 import statistics
 import subprocess
+import sys
 import tempfile
 import threading
 import time
-import urllib.request
 
-
-def free_ports(count):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import Cluster
 
 
 def resident_mib(pid):
@@ -27,47 +24,22 @@ def resident_mib(pid):
         return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 2**20
 
 
-class Cluster:
-    def __init__(self, options, directory):
-        self.kv = f"{options.bin}/kv"
-        self.config = f"{directory}/kv.toml"
-        self.ports = {name: free_ports(3) for name in "abc"}
-        text = f'[cluster]\nname = "bench"\nprofile = "lan"\n[service.kv]\nreplication = "{options.replication}"\n'
-        text += f'acknowledge = "quorum"\nstate = "{options.state}"\n'
-        for name, (link, admin, redis) in self.ports.items():
-            text += f'[[node]]\nname = "{name}"\naddress = "127.0.0.1:{link}"\nadmin = "127.0.0.1:{admin}"\n'
-            text += f'redis = "127.0.0.1:{redis}"\ndata = "{directory}/{name}"\n'
-        with open(self.config, "w") as file:
-            file.write(text)
-        self.redis = str(self.ports["a"][2])
+class BackedUpCluster(Cluster):
+    def __init__(self, options):
+        super().__init__(f"{options.bin}/kv", f'profile = "lan"\n[service.kv]\nreplication = "{options.replication}"\n'
+                         f'acknowledge = "quorum"\nstate = "{options.state}"', redis=True)
+        self.redis = str(self.redis_ports["a"])
 
-    def __enter__(self):
-        self.nodes = [subprocess.Popen([self.kv, "run", "--config", self.config, "--node", name],
-                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for name in self.ports]
-        for _, admin, _ in self.ports.values():
-            while not self.is_ready(admin):
-                time.sleep(0.1)
-        return self
-
-    def __exit__(self, *_):
-        for node in self.nodes:
-            node.kill()
-            node.wait()
-
-    @staticmethod
-    def is_ready(port):
-        try:
-            return urllib.request.urlopen(f"http://127.0.0.1:{port}/readyz").status == 200
-        except OSError:
-            return False
+    def resident(self):
+        return [resident_mib(process.pid) for process in self.processes.values()]
 
     def command(self, *words):
         """Returns the seconds, the command's peak memory, and each node's peak memory, in MiB."""
         started = time.monotonic()
-        process = subprocess.Popen([self.kv, *words, "--config", self.config], stderr=subprocess.PIPE)
-        peaks = [0] * len(self.nodes)
+        process = subprocess.Popen([self.program, *words, "--config", self.config], stderr=subprocess.PIPE)
+        peaks = [0] * len(self.processes)
         while True:
-            peaks = [max(peak, resident_mib(node.pid)) for peak, node in zip(peaks, self.nodes)]
+            peaks = list(map(max, peaks, self.resident()))
             pid, status, usage = os.wait4(process.pid, os.WNOHANG)
             if pid:
                 break
@@ -120,16 +92,18 @@ def main():
     parser.add_argument("--mib", type=int, default=1024)
     options = parser.parse_args()
     keys = options.mib * 2**20 // options.value_bytes
-    with tempfile.TemporaryDirectory() as source, tempfile.TemporaryDirectory() as target:
+    with tempfile.TemporaryDirectory() as target:
         file = f"{target}/kv.backup"
-        with Cluster(options, source) as cluster:
+        with BackedUpCluster(options) as cluster:
+            cluster.start("abc")
+            cluster.wait_until_ready()
             cluster.fill(keys, b"v" * options.value_bytes)
             load = Load(cluster, keys, options.value_bytes)
             try:
                 time.sleep(3)
                 for _ in range(3):
                     before, _ = load.mean_rate(lambda: time.sleep(6))
-                    resident = [resident_mib(node.pid) for node in cluster.nodes]
+                    resident = cluster.resident()
                     during, (seconds, own, peaks) = load.mean_rate(lambda: cluster.command("backup", "--to", file))
                     print(f"backup: {seconds:.1f} s, command {own:.0f} MiB, nodes +"
                           f"{max(peak - base for peak, base in zip(peaks, resident)):.0f} MiB, "
@@ -137,7 +111,9 @@ def main():
             finally:
                 load.process.kill()
                 load.process.wait()
-        with Cluster(options, target) as cluster:
+        with BackedUpCluster(options) as cluster:
+            cluster.start("abc")
+            cluster.wait_until_ready()
             seconds, own, peaks = cluster.command("restore", "--from", file)
             assert cluster.ask("DBSIZE") == str(keys)
             print(f"restore: {seconds:.1f} s, command {own:.0f} MiB, nodes at most {max(peaks):.0f} MiB, "

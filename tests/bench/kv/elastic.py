@@ -10,99 +10,40 @@ The exit code is 1 if a target is missed.
 """
 import argparse
 import collections
-import contextlib
 import json
 import os
+import pathlib
 import selectors
 import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-import urllib.request
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import PATIENCE_S, Cluster, wait_for
 
 PARTITIONS = 12
 VALUE = b"v" * 128
-PATIENCE_S = 90
+POLL_S = 0.25
 CONNECTIONS = 24
 
 
-def free_ports(count):
-    """Returns ports below the range that outgoing connections use."""
-    ports = []
-    for port in range(10_000 + os.getpid() % 40 * 500, 32_000):
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            ports.append(port)
-        if len(ports) == count:
-            return ports
-    raise RuntimeError("too few free ports")
+class ElasticCluster(Cluster):
+    """The configuration file lists the `founders`."""
 
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError):
-            if condition():
-                return
-        time.sleep(0.25)
-    raise TimeoutError(f"{what} took more than {PATIENCE_S} s")
-
-
-class Cluster:
-    """Nodes are numbered from 0. The first `founders` nodes are in the configuration file."""
-
-    def __init__(self, program, pattern, founders, total, partitions=PARTITIONS):
-        self.program, self.pattern, self.partitions, self.founders = program, pattern, partitions, founders
-        self.directory, self.processes = tempfile.TemporaryDirectory(prefix="elastic-"), {}
-        ports = free_ports(3 * total)
-        self.link, self.admin, self.redis = ports[0::3], ports[1::3], ports[2::3]
-        text = f'[cluster]\nname = "bench"\nprofile = "lan"\n[service.kv]\nreplication = "{pattern}"\n'
-        text += f'acknowledge = "quorum"\npartitions = {partitions}\n' + ("" if pattern == "leader-leader" else "replicas = 3\n")
-        for node in range(founders):
-            text += f'[[node]]\nname = "n{node}"\n' + "".join(f'{key} = "{value}"\n' for key, value in self.settings(node))
-        with open(f"{self.directory.name}/kv.toml", "w") as file:
-            file.write(text)
-
-    def settings(self, node):
-        ports = {"address": self.link, "admin": self.admin, "redis": self.redis}
-        return [(key, f"127.0.0.1:{each[node]}") for key, each in ports.items()] + [("data", f"n{node}")]
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, error, *_):
-        for node in list(self.processes):
-            self.kill(node)
-        if error:
-            subprocess.run(["tail", "-n", "40", "nodes.log"], cwd=self.directory.name)
-        self.directory.cleanup()
-
-    def start(self, nodes):
-        """Starts founders from the file, and lets other nodes join. Waits until the nodes are ready."""
-        for node in nodes:
-            joining = ["--join", f"127.0.0.1:{self.link[0]}", *(f"--{key}={value}" for key, value in self.settings(node))]
-            with open(f"{self.directory.name}/nodes.log", "ab") as log:
-                self.processes[node] = subprocess.Popen(
-                    [self.program, "run", "--node", f"n{node}", *(joining if node >= self.founders else ["--config", "kv.toml"])],
-                    cwd=self.directory.name, stdout=log, stderr=log)
-        for node in nodes:
-            wait_for(f"the start of n{node}", lambda: self.get(node, "/readyz"))
-
-    def kill(self, node):
-        process = self.processes.pop(node)
-        process.kill()
-        process.wait()
-
-    def get(self, node, path):
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.admin[node]}{path}", timeout=10) as response:
-            return response.read().decode()
+    def __init__(self, program, pattern, founders, joiners=(), partitions=PARTITIONS):
+        settings = f'profile = "lan"\n[service.kv]\nreplication = "{pattern}"\nacknowledge = "quorum"\npartitions = {partitions}\n'
+        super().__init__(program, settings + ("" if pattern == "leader-leader" else "replicas = 3"), founders, redis=True,
+                         joiners=joiners)
 
     def nodes_command(self, *words):
         """Repeats the command after a failure, which is safe, because a saturated node may not reply in time."""
-        command = [self.program, "nodes", *words, "--admin", f"127.0.0.1:{self.admin[max(self.processes)]}"]
-        wait_for(" ".join(words), lambda: subprocess.run(command, stdout=subprocess.DEVNULL, timeout=PATIENCE_S).returncode == 0)
+        command = [self.program, "nodes", *words, "--admin", f"127.0.0.1:{self.ports[max(self.processes)]}"]
+        wait_for(" ".join(words), lambda: subprocess.run(command, stdout=subprocess.DEVNULL, timeout=PATIENCE_S).returncode == 0,
+                 interval_s=POLL_S)
 
     def wait_until_balanced(self):
         def is_balanced():
@@ -111,7 +52,7 @@ class Cluster:
             return not listed["moves"] and len(counts) == len(self.processes) and max(counts) - min(counts) <= (
                 0 if sum(counts) % len(counts) == 0 else 1)
 
-        wait_for("the moves", is_balanced)
+        self.wait_until("the moves", is_balanced, interval_s=POLL_S)
 
     def sent_bytes(self, node):
         lines = self.get(node, "/metrics").splitlines()
@@ -119,10 +60,6 @@ class Cluster:
 
     def records(self, node):
         return json.loads(self.get(node, "/api/v1/status"))["services"][0]["records"]
-
-    def cpu_seconds(self, node):
-        with open(f"/proc/{self.processes[node].pid}/stat") as stat:
-            return sum(map(int, stat.read().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
 
 def encode(*words):
@@ -136,7 +73,7 @@ class Load(threading.Thread):
     def __init__(self, cluster, nodes, prefix, rate=None, count=float("inf")):
         super().__init__(daemon=True)
         self.prefix, self.rate, self.count = prefix, rate, count
-        self.sockets = [socket.create_connection(("127.0.0.1", cluster.redis[nodes[i % len(nodes)]])) for i in range(CONNECTIONS)]
+        self.sockets = [socket.create_connection(("127.0.0.1", cluster.redis_ports[nodes[i % len(nodes)]])) for i in range(CONNECTIONS)]
         self.pending = {each: collections.deque() for each in self.sockets}
         self.sent, self.acknowledged, self.latencies, self.errors = 0, [], [], collections.Counter()
         self.start()
@@ -191,7 +128,7 @@ class Load(threading.Thread):
 
 def missing_keys(cluster, node, keys):
     missing = []
-    with socket.create_connection(("127.0.0.1", cluster.redis[node]), PATIENCE_S) as connection:
+    with socket.create_connection(("127.0.0.1", cluster.redis_ports[node]), PATIENCE_S) as connection:
         replies = connection.makefile("rb")
         for first in range(0, len(keys), 1000):
             batch = keys[first:first + 1000]
@@ -201,9 +138,10 @@ def missing_keys(cluster, node, keys):
 
 
 def measure_resize(program, pattern, share_of_maximum):
-    old, new = [0, 1, 2], [3, 4, 5]
-    with Cluster(program, pattern, 3, 6) as cluster:
+    old, new = "abc", "def"
+    with ElasticCluster(program, pattern, "abc", "def") as cluster:
         cluster.start(old)
+        cluster.wait_until_ready()
         full = Load(cluster, old, b"full").finish(3)
         # Every leader-leader node applies every write, so six nodes on one machine have half the capacity of three.
         rate = len(full.acknowledged) / 3 * share_of_maximum / (2 if pattern == "leader-leader" else 1)
@@ -211,13 +149,14 @@ def measure_resize(program, pattern, share_of_maximum):
 
         started, growing = time.monotonic(), Load(cluster, old, b"grow", rate)
         cluster.start(new)
+        cluster.wait_until_ready()
         cluster.wait_until_balanced()
         growing.finish(0)
         grown, shrinking = time.monotonic(), Load(cluster, new, b"shrink", rate)
         for node in old:
-            cluster.nodes_command("remove", f"n{node}", "--no-wait")
+            cluster.nodes_command("remove", node, "--no-wait")
         for node in old:
-            cluster.nodes_command("remove", f"n{node}")
+            cluster.nodes_command("remove", node)
             cluster.kill(node)
         shrunk = time.monotonic()
         shrinking.finish(0.5)
@@ -244,13 +183,16 @@ def measure_share(program, pattern, writes=15_000):
         sent = [(cluster.sent_bytes(node) - start) / writes for node, start in zip(nodes, before)]
         return [cluster.records(node) for node in nodes], sent
 
-    with Cluster(program, pattern, 3, 6) as cluster:
-        cluster.start([0, 1, 2])
+    with ElasticCluster(program, pattern, "abc", "def") as cluster:
+        cluster.start("abc")
+        cluster.wait_until_ready()
         at_three = per_node(cluster)
-        cluster.start([3, 4, 5])
+        cluster.start("def")
+        cluster.wait_until_ready()
         cluster.wait_until_balanced()
         if pattern == "leader-follower":
-            wait_for("even leaders", lambda: {each["leaders"] for each in json.loads(cluster.get(0, "/api/v1/nodes"))["nodes"]} == {PARTITIONS // 6})
+            cluster.wait_until("even leaders", lambda: {PARTITIONS // 6} == {
+                each["leaders"] for each in json.loads(cluster.get("a", "/api/v1/nodes"))["nodes"]}, interval_s=POLL_S)
         at_six = per_node(cluster)
     ratios = []
     for name, three, six in zip(("records", "bytes sent per write"), at_three, at_six):
@@ -261,12 +203,14 @@ def measure_share(program, pattern, writes=15_000):
 
 
 def measure_idle(program, count, seconds=10):
-    with Cluster(program, "leader-follower", count, count, partitions=2 * count) as cluster:
-        cluster.start(range(count))
+    nodes = [f"n{number}" for number in range(count)]
+    with ElasticCluster(program, "leader-follower", nodes, partitions=2 * count) as cluster:
+        cluster.start(nodes)
+        cluster.wait_until_ready()
         time.sleep(10)  # The leaders spread, and the groups quiesce.
-        before = [cluster.cpu_seconds(node) for node in range(count)]
+        before = [cluster.cpu_seconds(node) for node in nodes]
         time.sleep(seconds)
-        percent = [100 * (cluster.cpu_seconds(node) - start) / seconds for node, start in enumerate(before)]
+        percent = [100 * (cluster.cpu_seconds(node) - start) / seconds for node, start in zip(nodes, before)]
     print(f"{count} idle nodes with {2 * count} partitions: median {statistics.median(percent):.1f} %, "
           f"maximum {max(percent):.1f} % of a core (target 5 %)")
     return max(percent) < 5
@@ -275,7 +219,7 @@ def measure_idle(program, count, seconds=10):
 def attempt(measure, program, subject, *arguments):
     try:
         return measure(program, subject, *arguments)
-    except (OSError, subprocess.SubprocessError) as error:
+    except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"{measure.__name__} {subject}: {error}")
         return False
 

@@ -9,19 +9,22 @@ For each replication pattern, three processes go through these phases:
   catch-up  Node c is suspended while the keys are overwritten, and then needs a snapshot.
   restart   All nodes are killed and restarted at the limit. The refill is then repeated.
 
-Exits with 1 if a peak (VmHWM) exceeds the limit or a phase fails. Needs the ports 7661 to 7683.
+Exits with 1 if a peak (VmHWM) exceeds the limit or a phase fails.
 """
-import argparse, concurrent.futures, contextlib, itertools, json, re, signal, socket, subprocess
-import sys, tempfile, time, urllib.request
+import argparse, concurrent.futures, itertools, json, pathlib, re, signal, socket, sys, time
 
-NODES = {"a": 1, "b": 2, "c": 3}
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import Cluster
+
+NODES = "abc"
 PATTERNS = ["leader-follower", "leader-leader", "leaderless"]
 PIPELINE_BYTES = 256 << 10
 
 
 class Client:
-    def __init__(self, node):
-        self.socket = socket.create_connection(("127.0.0.1", 7680 + NODES[node]), timeout=60)
+    def __init__(self, port):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=60)
         self.replies = self.socket.makefile("rb")
 
     def run(self, commands):
@@ -32,68 +35,38 @@ class Client:
         return [self.replies.readline() for _ in commands]
 
 
-def wait_for(what, condition, seconds=120):
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError):
-            if condition():
-                return
-        time.sleep(0.1)
-    sys.exit(f"timed out waiting until {what}")
-
-
-class Cluster:
-    def __init__(self, options, pattern, directory):
-        self.options, self.directory = options, directory
-        self.processes, self.keys, self.numbers = {}, [], itertools.count()
+class LimitedCluster(Cluster):
+    def __init__(self, options, pattern):
+        limits = {"a": options.limit_mib, "b": options.limit_mib, "c": options.limit_c_mib}
+        super().__init__(f"{options.build}/bin/kv",
+                         f'profile = "lan"\n[service.kv]\nfailover = "active-active"\nreplication = "{pattern}"\n'
+                         f'partitions = {options.partitions}\n[log]\nsegment_bytes = {8 << 20}\n'
+                         f'snapshot_bytes = {32 << 20}\nretain_bytes = 0', redis=True,
+                         node_settings={node: f'memory_max = "{limit}MiB"' for node, limit in limits.items()})
+        self.options, self.keys, self.numbers = options, [], itertools.count()
         self.value = b"v" * options.value_bytes
         self.pipeline = max(1, min(500, PIPELINE_BYTES // options.value_bytes))
         self.exceeded = False
-        with open(f"{directory}/kv.toml", "w") as file:
-            file.write(f'[cluster]\nname = "limits"\nprofile = "lan"\n[service.kv]\n'
-                       f'failover = "active-active"\nreplication = "{pattern}"\n'
-                       f'partitions = {options.partitions}\n[log]\nsegment_bytes = {8 << 20}\n'
-                       f'snapshot_bytes = {32 << 20}\nretain_bytes = 0\n')
-            for node, number in NODES.items():
-                limit = options.limit_c_mib if node == "c" else options.limit_mib
-                file.write(f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{7660 + number}"\n'
-                           f'admin = "127.0.0.1:{7670 + number}"\nredis = "127.0.0.1:{7680 + number}"\n'
-                           f'data = "{directory}/{node}"\nmemory_max = "{limit}MiB"\n')
 
-    def start(self):
-        for node in NODES:
-            with open(f"{self.directory}/{node}.log", "a") as log:
-                self.processes[node] = subprocess.Popen(
-                    [f"{self.options.build}/bin/kv", "run", "--config", f"{self.directory}/kv.toml",
-                     "--node", node], stdout=log, stderr=log)
-        for node in NODES:
-            wait_for(f"{node} is ready", lambda: self.get(node, "/readyz"))
-
-    def kill(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
-
-    def get(self, node, path):
-        return json.load(urllib.request.urlopen(f"http://127.0.0.1:{7670 + NODES[node]}{path}", timeout=10))
+    def client(self, node):
+        return Client(self.redis_ports[node])
 
     def snapshot_count(self, node):
-        with open(f"{self.directory}/{node}.log") as log:
-            return log.read().count("a snapshot of")
+        return self.output(node).count("a snapshot of")
 
     def report(self, phase):
         peaks = []
         for node, process in self.processes.items():
             with open(f"/proc/{process.pid}/status") as status:
                 peak = int(re.search(r"VmHWM:\s*(\d+)", status.read())[1]) << 10
-            self.exceeded |= peak > self.get(node, "/api/v1/status")["memory"]["limit"]
+            self.exceeded |= peak > json.loads(self.get(node, "/api/v1/status"))["memory"]["limit"]
             peaks.append(f"{node} {peak >> 20}")
         print(f"  {phase:9} {len(self.keys) * len(self.value) >> 20:4} MiB of values, "
               f"peak MiB: {', '.join(peaks)}", flush=True)
 
     def write_until_full(self, node):
         """Writes new keys until all writes have been rejected for two seconds."""
-        client, last_success = Client(node), time.monotonic()
+        client, last_success = self.client(node), time.monotonic()
         while True:
             keys = [b"key:%012d" % next(self.numbers) for _ in range(self.pipeline)]
             replies = client.run([[b"SET", key, self.value] for key in keys])
@@ -110,11 +83,11 @@ class Cluster:
 
     def for_all(self, keys, command):
         """Runs a command for each key at node a. No command may be rejected for lack of memory."""
-        client = Client("a")
+        client = self.client("a")
         for first in range(0, len(keys), self.pipeline):
             commands = [command(key) for key in keys[first:first + self.pipeline]]
-            wait_for(f"{commands[0][0].decode()} succeeds at the limit",
-                     lambda: not any(reply.startswith(b"-") for reply in client.run(commands)), 30)
+            self.wait_until(f"{commands[0][0].decode()} to succeed at the limit",
+                            lambda: not any(reply.startswith(b"-") for reply in client.run(commands)), limit_s=30)
 
     def refill(self):
         before = len(self.keys)
@@ -131,31 +104,29 @@ class Cluster:
             self.for_all(self.keys, lambda key: [b"SET", key, self.value])
         self.for_all(self.keys[:1], lambda key: [b"SET", key, b"last"])
         self.processes["c"].send_signal(signal.SIGCONT)
-        wait_for("c has installed a snapshot", lambda: self.snapshot_count("c") > before)
-        wait_for("c has caught up", lambda: Client("c").run([[b"STRLEN", self.keys[0]]]) == [b":4\r\n"])
+        self.wait_until("c to install a snapshot", lambda: self.snapshot_count("c") > before)
+        self.wait_until("c to catch up", lambda: self.client("c").run([[b"STRLEN", self.keys[0]]]) == [b":4\r\n"])
         time.sleep(3)  # Other partitions may still be catching up.
 
 
 def measure(options, pattern):
     """Returns true if all nodes have stayed within their limits."""
     print(pattern, flush=True)
-    with tempfile.TemporaryDirectory() as directory:
-        cluster = Cluster(options, pattern, directory)
-        try:
-            cluster.start()
-            cluster.fill()
-            cluster.report("fill")
-            cluster.refill()
-            cluster.report("refill")
-            cluster.catch_up()
-            cluster.report("catch-up")
-            cluster.kill()
-            cluster.start()
-            cluster.report("restart")
-            cluster.refill()
-            cluster.report("refill")
-        finally:
-            cluster.kill()
+    with LimitedCluster(options, pattern) as cluster:
+        cluster.start(NODES)
+        cluster.wait_until_ready()
+        cluster.fill()
+        cluster.report("fill")
+        cluster.refill()
+        cluster.report("refill")
+        cluster.catch_up()
+        cluster.report("catch-up")
+        cluster.kill_all()
+        cluster.start(NODES)
+        cluster.wait_until_ready()
+        cluster.report("restart")
+        cluster.refill()
+        cluster.report("refill")
         return not cluster.exceeded
 
 

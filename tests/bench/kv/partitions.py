@@ -6,95 +6,60 @@ usage: partitions.py BIN_DIRECTORY [--replication PATTERN] [--partitions N...] [
 """
 import argparse
 import json
-import os
+import pathlib
 import re
-import socket
 import statistics
 import subprocess
-import tempfile
+import sys
 import time
-import urllib.request
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import Cluster
 
 
-def free_ports(count):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
-class Cluster:
-    def __init__(self, options, directory, partitions):
-        self.kv = f"{options.bin}/kv"
-        self.config = f"{directory}/kv.toml"
+class PartitionedCluster(Cluster):
+    def __init__(self, options, partitions):
+        super().__init__(f"{options.bin}/kv", f'profile = "lan"\n[service.kv]\nreplication = "{options.replication}"\n'
+                         f'acknowledge = "quorum"\npartitions = {partitions}', redis=True)
         self.partitions = partitions
-        ports = free_ports(9)
-        self.ports = {name: ports[3 * i:3 * i + 3] for i, name in enumerate("abc")}
-        text = f'[cluster]\nname = "bench"\nprofile = "lan"\n[service.kv]\nreplication = "{options.replication}"\n'
-        text += f'acknowledge = "quorum"\npartitions = {partitions}\n'
-        for name, (link, admin, redis) in self.ports.items():
-            text += f'[[node]]\nname = "{name}"\naddress = "127.0.0.1:{link}"\nadmin = "127.0.0.1:{admin}"\n'
-            text += f'redis = "127.0.0.1:{redis}"\ndata = "{directory}/{name}"\n'
-        with open(self.config, "w") as file:
-            file.write(text)
 
-    def __enter__(self):
-        self.nodes = [subprocess.Popen([self.kv, "run", "--config", self.config, "--node", name],
-                                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for name in self.ports]
-        return self
+    def get_all(self, path):
+        return [self.get(node, path) for node in self.processes]
 
-    def __exit__(self, *_):
-        for node in self.nodes:
-            node.kill()
-            node.wait()
-
-    def get(self, path):
-        """Returns the answer of each node. Raises OSError if a node does not answer with 200."""
-        return [urllib.request.urlopen(f"http://127.0.0.1:{admin}{path}", timeout=10).read().decode()
-                for _, admin, _ in self.ports.values()]
-
-    def wait_until(self, condition):
-        """Returns the seconds until `condition` holds."""
+    def start_until(self, condition):
+        """Starts the nodes, and returns the seconds until `condition` holds."""
+        self.start("abc")
         started = time.monotonic()
-        while time.monotonic() - started < 300:
-            if any(node.poll() is not None for node in self.nodes):
-                raise SystemExit("a node has exited")
-            try:
-                if condition():
-                    return time.monotonic() - started
-            except OSError:
-                pass
-            time.sleep(0.25)
-        raise SystemExit("the cluster was not ready within 300 s")
+        self.wait_until("the start", condition, limit_s=300, interval_s=0.25)
+        return time.monotonic() - started
+
+    def are_all_ready(self):
+        return self.get_all("/readyz")
 
     def are_all_led(self):
-        services = [service for answer in self.get("/api/v1/status") for service in json.loads(answer)["services"]]
+        services = [service for answer in self.get_all("/api/v1/status") for service in json.loads(answer)["services"]]
         return sum(int(each.get("leader_partitions", 0)) for each in services if each["name"] == "kv") >= self.partitions
 
-    def cpu_seconds(self):
-        ticks = 0
-        for node in self.nodes:
-            with open(f"/proc/{node.pid}/stat") as stat:
-                ticks += sum(int(field) for field in stat.read().rsplit(")", 1)[1].split()[11:13])
-        return ticks / os.sysconf("SC_CLK_TCK")
+    def total_cpu_seconds(self):
+        return sum(map(self.cpu_seconds, self.processes))
 
     def syncs(self):
-        return sum(float(re.search(r"^understudy_disk_syncs_total\S* (\S+)", text, re.M)[1]) for text in self.get("/metrics"))
+        return sum(float(re.search(r"^understudy_disk_syncs_total\S* (\S+)", text, re.M)[1]) for text in self.get_all("/metrics"))
 
     def write(self, count):
-        subprocess.run(["redis-benchmark", "-p", str(self.ports["a"][2]), "-t", "set", "-d", "128", "-r", "100000", "-c", "64",
+        subprocess.run(["redis-benchmark", "-p", str(self.redis_ports["a"]), "-t", "set", "-d", "128", "-r", "100000", "-c", "64",
                         "-n", str(count), "-q"], check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
 def measure_writes(options, partitions):
     """Returns the CPU microseconds per write and the syncs per write of all nodes, and the writes per second."""
-    with tempfile.TemporaryDirectory() as directory, Cluster(options, directory, partitions) as cluster:
-        cluster.wait_until(lambda: cluster.get("/readyz"))
+    with PartitionedCluster(options, partitions) as cluster:
+        cluster.start_until(cluster.are_all_ready)
         cluster.write(options.writes // 4)
-        syncs, cpu, started = cluster.syncs(), cluster.cpu_seconds(), time.monotonic()
+        syncs, cpu, started = cluster.syncs(), cluster.total_cpu_seconds(), time.monotonic()
         cluster.write(options.writes)
-        cpu, seconds = cluster.cpu_seconds() - cpu, time.monotonic() - started
+        cpu, seconds = cluster.total_cpu_seconds() - cpu, time.monotonic() - started
         return cpu / options.writes * 1e6, (cluster.syncs() - syncs) / options.writes, options.writes / seconds
 
 
@@ -108,13 +73,13 @@ def report_writes(options):
 
 
 def report_start(options):
-    with tempfile.TemporaryDirectory() as directory:
+    is_led = options.replication == "leader-follower"
+    with PartitionedCluster(options, options.start_partitions) as cluster:
         for label in ("first start", "restart after a kill"):
-            with Cluster(options, directory, options.start_partitions) as cluster:
-                is_led = options.replication == "leader-follower"
-                seconds = cluster.wait_until(cluster.are_all_led if is_led else lambda: cluster.get("/readyz"))
-                print(f"{label}: {cluster.partitions} partitions are {'led' if is_led else 'ready'} after {seconds:.1f} s, "
-                      f"{cluster.cpu_seconds():.1f} s of CPU time and {cluster.syncs():.0f} syncs of files", flush=True)
+            seconds = cluster.start_until(cluster.are_all_led if is_led else cluster.are_all_ready)
+            print(f"{label}: {cluster.partitions} partitions are {'led' if is_led else 'ready'} after {seconds:.1f} s, "
+                  f"{cluster.total_cpu_seconds():.1f} s of CPU time and {cluster.syncs():.0f} syncs of files", flush=True)
+            cluster.kill_all()
 
 
 def main():

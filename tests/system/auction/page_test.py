@@ -8,15 +8,13 @@ Usage: page_test.py AUCTION_PROGRAM
 import concurrent.futures
 import contextlib
 import itertools
-import pathlib
 import re
 import sys
-import tempfile
 import time
 import urllib.parse
 
 sys.dont_write_bytecode = True
-from harness import Browser, Cluster, wait_for
+from harness import AuctionHouse, Browser, wait_for
 
 ANN = "<i>ann</i> & ../?"  # The user of the page. The name must survive in HTML and in URLs.
 PAUPER = "pauper"  # Has no money.
@@ -138,7 +136,7 @@ class Scenario:
             self.page.expect("#balance", str(balance))
 
         def payouts():  # An effect may repeat, but only under the same id.
-            return dict(re.findall(r"payout (\S+): (\d+)\n", self.cluster.output()))
+            return dict(re.findall(r"payout (\S+): (\d+)\n", "".join(map(self.cluster.output, "abc"))))
 
         wait_for("the payouts", lambda: len(payouts()) >= len(sales))
         check(sorted(map(int, payouts().values())), sorted(price for price, _ in sales), "the payouts")
@@ -154,21 +152,16 @@ class Scenario:
 
 
 def main():
-    with tempfile.TemporaryDirectory(prefix="auction-", ignore_cleanup_errors=True) as name:
-        directory = pathlib.Path(name)
-        with contextlib.closing(Cluster(pathlib.Path(sys.argv[1]).resolve(), directory)) as cluster, \
-                contextlib.closing(Browser(directory)) as page:
-            try:
-                for node in "abc":
-                    cluster.start(node)
-                wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
-                page.open(f"http://127.0.0.1:{cluster.ports['a']}/auction")
-                Scenario(cluster, page).run()
-            except Exception:
-                print("The last output of the nodes:", cluster.output()[-8000:], sep="\n")
-                with contextlib.suppress(RuntimeError):
-                    print("The page:", page.run("return document.body.innerText"), sep="\n")
-                raise
+    with AuctionHouse(sys.argv[1]) as cluster, contextlib.closing(Browser(cluster.directory)) as page:
+        try:
+            cluster.start("abc")
+            wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
+            page.open(cluster.url("a") + "auction")
+            Scenario(cluster, page).run()
+        except Exception:
+            with contextlib.suppress(RuntimeError):
+                print("The page:", page.run("return document.body.innerText"), sep="\n")
+            raise
 
 
 if __name__ == "__main__":

@@ -7,21 +7,17 @@ Usage: screenshot.py AUCTION_PROGRAM OUTPUT.png [WIDTH HEIGHT light|dark]
 import contextlib
 import pathlib
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
-from harness import Browser, Cluster, wait_for
+from harness import AuctionHouse, Browser, wait_for
 
 program, output, width, height, scheme = sys.argv[1:] + ["760", "470", "light"][len(sys.argv) - 3:]
-with tempfile.TemporaryDirectory(prefix="auction-", ignore_cleanup_errors=True) as name, \
-        contextlib.closing(Cluster(pathlib.Path(program).resolve(), pathlib.Path(name))) as cluster, \
-        contextlib.closing(Browser(pathlib.Path(name))) as page:
-    for node in "abc":
-        cluster.start(node)
+with AuctionHouse(program) as cluster, contextlib.closing(Browser(cluster.directory)) as page:
+    cluster.start("abc")
     cluster.call("account/ann/Deposit", {"amount": 100})
     cluster.call("auction/lot-0/Open", {"lastsMs": 120_000})
     wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
-    page.open(f"http://127.0.0.1:{cluster.ports['a']}/auction")
+    page.open(cluster.url("a") + "auction")
     page.emulate(int(width), int(height), scheme)
     page.submit("#bid", 42)
     page.expect("#lot-result", "Your bid of 42 was accepted.")

@@ -5,73 +5,27 @@ import contextlib
 import http.client
 import pathlib
 import socket
-import subprocess
 import sys
-import tempfile
 import threading
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
-from browser import PATIENCE_S, Browser, free_port, request, wait_for
-
-
-class Cluster:
-    """The nodes a, b and c, in descending priority. `settings` continues the table [cluster] of the configuration."""
-
-    def __init__(self, program, directory, settings, redis=False, tls=False, name="test"):
-        self.program, self.directory, self.processes = pathlib.Path(program).resolve(), directory, {}
-        self.ports = {node: free_port() for node in "abc"}
-        self.redis_ports = {node: free_port() for node in "abc"}
-        config = f'[cluster]\nname = "{name}"\n{settings}\n'
-        for priority, node in zip((3, 2, 1), "abc"):
-            config += f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{free_port()}"\ndata = "{node}"\n'
-            config += f'admin = "127.0.0.1:{self.ports[node]}"\n'
-            config += f"priority = {priority}\n" if "partitions" not in settings else ""
-            config += f'redis = "127.0.0.1:{self.redis_ports[node]}"\n' if redis else ""
-            config += f'tls = "certs/{node}"\n' if tls else ""
-        (directory / "cluster.toml").write_text(config)
-
-    def url(self, node):
-        return f"http://127.0.0.1:{self.ports[node]}/"
-
-    def run(self, *arguments):
-        """Runs a command of the program, and returns the standard output."""
-        return subprocess.run([self.program, *arguments], cwd=self.directory, stdout=subprocess.PIPE, text=True).stdout
-
-    def start(self, nodes):
-        for node in nodes:
-            with open(self.directory / "nodes.log", "ab") as log:
-                self.processes[node] = subprocess.Popen([self.program, "run", "--config", "cluster.toml", "--node", node],
-                                                        cwd=self.directory, stdout=log, stderr=log)
-
-    def kill(self, node):
-        process = self.processes.pop(node)
-        process.kill()
-        process.wait()
-
-    def overview(self, node):
-        """Returns the JSON of GET /api/v1/cluster, or None."""
-        status, cluster = request(self.ports[node], "GET", "/api/v1/cluster")
-        return cluster if status == 200 else None
-
-    def wait_until_healthy(self, node):
-        wait_for("a healthy cluster", lambda: (cluster := self.overview(node)) and cluster["verdict"]["level"] == "healthy")
-
-    def close(self):
-        for node in list(self.processes):
-            self.kill(node)
+from browser import Browser
+from cluster import PATIENCE_S, Cluster, request, wait_for
 
 
 @contextlib.contextmanager
 def running(program, settings, **options):
-    """Yields a cluster whose nodes are not started yet, and a browser. Prints the nodes' output after a failure."""
-    with tempfile.TemporaryDirectory(prefix="dashboard-", ignore_cleanup_errors=True) as name, \
-            contextlib.closing(Cluster(program, pathlib.Path(name), settings, **options)) as cluster, \
-            contextlib.closing(Browser(pathlib.Path(name))) as page:
+    """Yields the nodes a, b and c, which are not started yet, and a browser. Prints the page's text after a failure.
+
+    Without partitions, the nodes have descending priorities.
+    """
+    priorities = {} if "partitions" in settings else {"a": "priority = 3", "b": "priority = 2", "c": "priority = 1"}
+    with Cluster(program, settings, node_settings=priorities, **options) as cluster, \
+            contextlib.closing(Browser(cluster.directory)) as page:
         try:
             yield cluster, page
         except BaseException:
             with contextlib.suppress(Exception):
-                print((cluster.directory / "nodes.log").read_text(errors="replace")[-8000:])
                 print(page.run("return document.body.innerText")[:4000])
             raise
 

@@ -21,7 +21,8 @@ import tempfile
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests" / "support"))
-from browser import PATIENCE_S, find_program, free_port, wait_for
+from browser import find_program
+from cluster import PATIENCE_S, Cluster, wait_for
 
 KV, AUCTION, GUARD, ECHO, DESK = (str(pathlib.Path(each).resolve()) for each in sys.argv[1:])
 PROMTOOL = find_program("promtool")
@@ -39,8 +40,9 @@ def promtool(*arguments, text=None):
 
 
 class Node:
-    def __init__(self):
-        self.admin, self.redis, self.process, self.tls = free_port(), free_port(), None, None
+    def __init__(self, processes, name, tls):
+        self.processes, self.name, self.tls = processes, name, tls
+        self.admin, self.redis = processes.ports[name], processes.redis_ports.get(name)
 
     def http(self, path, body=None):
         """Returns the status and the text of the response, or (None, "") if there is no response."""
@@ -87,44 +89,26 @@ class Node:
         promtool("check", "metrics", text=self.http("/metrics")[1])
 
     def kill(self):
-        self.process.kill()
-        self.process.wait()
+        self.processes.kill(self.name)
 
 
 @contextlib.contextmanager
 def cluster(program, tables, names="abc", secure=False):
     """Starts the nodes, and yields them once all nodes are ready."""
-    nodes = {name: Node() for name in names}
-    config = '[cluster]\nname = "metrics-test"\nprofile = "lan"\n'
-    config += ('users = "users.toml"\nanonymous = "operate"\n' if secure else "") + tables + "\n"
-    for name, node in nodes.items():
-        config += f'[[node]]\nname = "{name}"\naddress = "127.0.0.1:{free_port()}"\ndata = "{name}"\n'
-        config += f'admin = "127.0.0.1:{node.admin}"\n' + (f'tls = "certs/{name}"\n' if secure else "")
-        config += f'redis = "127.0.0.1:{node.redis}"\n' if program == KV else ""
-        config += ("witness = true\n" if name == "a" else 'interface = "e0"\n') if program == GUARD else ""
-    if program == GUARD:
-        nodes = {"a": nodes["a"]}  # Only a witness runs without the right to add addresses.
-    with tempfile.TemporaryDirectory() as name_of_directory, contextlib.ExitStack() as running:
-        directory = pathlib.Path(name_of_directory)
-        (directory / "test.toml").write_text(config)
-        log = running.enter_context(open(directory / "nodes.log", "w"))
+    settings = 'profile = "lan"\n' + ('users = "users.toml"\nanonymous = "operate"\n' if secure else "") + tables
+    guards = {"a": "witness = true", "b": 'interface = "e0"', "c": 'interface = "e0"'} if program == GUARD else {}
+    with Cluster(program, settings, names, redis=program == KV, tls=secure, node_settings=guards) as processes:
         if secure:
             for command in ["certs init --dir certs", "users add ann --role read --file users.toml",
-                            *(f"certs node {name} --dir certs --config test.toml" for name in names)]:
-                subprocess.run([program, *command.split()], cwd=directory, check=True, stdout=log)
-        for name, node in nodes.items():
-            node.tls = ssl.create_default_context(cafile=directory / "certs/ca.crt") if secure else None
-            node.process = subprocess.Popen([program, "run", "--config", "test.toml", "--node", name], cwd=directory,
-                                            stdout=log, stderr=log)
-            running.callback(node.kill)
-        try:
-            for name, node in nodes.items():
-                wait_for(f"node {name} to be ready", lambda: node.values("understudy_vip_active") if program == GUARD
-                         else set(node.values("understudy_service_ready")) == {1})
-            yield list(nodes.values())
-        except BaseException:
-            print((directory / "nodes.log").read_text(errors="replace"))
-            raise
+                            *(f"certs node {name} --dir certs --config cluster.toml" for name in names)]:
+                processes.run(*command.split(), check=True)
+        tls = ssl.create_default_context(cafile=processes.directory / "certs/ca.crt") if secure else None
+        processes.start("a" if program == GUARD else names)  # Only a witness runs without the right to add addresses.
+        nodes = [Node(processes, name, tls) for name in processes.processes]
+        for node in nodes:
+            wait_for(f"node {node.name} to be ready", lambda: node.values("understudy_vip_active") if program == GUARD
+                     else set(node.values("understudy_service_ready")) == {1})
+        yield nodes
 
 
 def check_pattern(pattern):

@@ -1,0 +1,158 @@
+"""Starts the nodes of any program as processes on loopback, for the tests and benchmarks that are written in Python."""
+
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import tempfile
+import time
+import urllib.request
+
+PATIENCE_S = 120  # Only catches hangs.
+port_claims = []
+
+
+def wait_for(what, condition, limit_s=PATIENCE_S, interval_s=0.05):
+    """Polls `condition` until it returns a true value, and returns that value."""
+    deadline = time.monotonic() + limit_s
+    while not (value := condition()):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"timed out while waiting for {what}")
+        time.sleep(interval_s)
+    return value
+
+
+def free_port():
+    """Claims a port below the ephemeral range, in the same way as runtime/net/free_ports.cpp."""
+    for i in range(20000):
+        port = 12000 + (os.getpid() * 997 + i) % 20000
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0understudy-port-{port}".ljust(108, "\0"))
+            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                with socket.socket(type=kind) as probe:
+                    probe.bind(("127.0.0.1", port))
+        except OSError:
+            claim.close()
+            continue
+        port_claims.append(claim)
+        return port
+    raise RuntimeError("no free port on loopback")
+
+
+def request(port, method, path, body=None, headers=None):
+    """Returns the status and the JSON of the response, or (None, None) if there is no response."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
+    try:
+        connection.request(method, path, None if body is None else json.dumps(body), headers or {})
+        response = connection.getresponse()
+        return response.status, json.load(response)
+    except (OSError, http.client.HTTPException):
+        return None, None
+    finally:
+        connection.close()
+
+
+class Cluster:
+    """A configuration file in a temporary directory, and the processes of its nodes. Starts no node by itself.
+
+    Use the cluster in a `with` statement, whose end kills the nodes, and prints their last output after a failure.
+    """
+
+    def __init__(self, program, settings, nodes="abc", *, name="test", redis=False, tls=False, node_settings=None, joiners=()):
+        """`settings` continues the table [cluster], and `node_settings` maps a node to further lines of its table.
+        The file does not list the `joiners`, which start with `run --join`. With `tls`, the caller creates certs/NODE."""
+        self.program, self.processes, self.seed = pathlib.Path(program).resolve(), {}, nodes[0]
+        self.temporary = tempfile.TemporaryDirectory(prefix="understudy-cluster-", ignore_cleanup_errors=True)
+        self.directory = pathlib.Path(self.temporary.name)
+        self.config, self.joiners, self.has_tls = self.directory / "cluster.toml", joiners, tls
+        self.link_ports, self.ports = ({node: free_port() for node in (*nodes, *joiners)} for _ in range(2))
+        self.redis_ports = {node: free_port() for node in self.ports if redis}
+        text = f'[cluster]\nname = "{name}"\n{settings}\n'
+        for node in nodes:
+            text += f'[[node]]\nname = "{node}"\n' + "".join(f'{key} = "{value}"\n' for key, value in self._locations(node))
+            text += (node_settings or {}).get(node, "") + "\n"
+        self.config.write_text(text)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, error, *_):
+        self.kill_all()
+        if error:
+            for node in self.ports:
+                print(f"-- {node}\n{self.output(node)[-4000:]}")
+        self.temporary.cleanup()
+
+    def _locations(self, node):
+        for key, ports in (("address", self.link_ports), ("admin", self.ports), ("redis", self.redis_ports)):
+            if node in ports:
+                yield key, f"127.0.0.1:{ports[node]}"
+        yield "data", node
+        if self.has_tls:
+            yield "tls", f"certs/{node}"
+
+    def start(self, nodes):
+        for node in nodes:
+            options = ["--config", self.config.name]
+            if node in self.joiners:
+                options = [f"--join=127.0.0.1:{self.link_ports[self.seed]}", *(f"--{key}={value}" for key, value in self._locations(node))]
+            with open(self.directory / f"{node}.log", "ab") as log:
+                self.processes[node] = subprocess.Popen([self.program, "run", "--node", node, *options], cwd=self.directory,
+                                                        stdout=log, stderr=log)
+
+    def kill(self, node):
+        process = self.processes.pop(node)
+        process.kill()
+        process.wait()
+
+    def kill_all(self):
+        for node in list(self.processes):
+            self.kill(node)
+
+    def run(self, *arguments, check=False):
+        """Runs a command of the program in the cluster's directory, and returns the standard output."""
+        return subprocess.run([self.program, *arguments], cwd=self.directory, stdout=subprocess.PIPE, text=True, check=check).stdout
+
+    def output(self, node):
+        """Returns what `node` has printed, also before restarts."""
+        log = self.directory / f"{node}.log"
+        return log.read_text(errors="replace") if log.exists() else ""
+
+    def url(self, node):
+        return f"http://127.0.0.1:{self.ports[node]}/"
+
+    def get(self, node, path):
+        """Returns the text of the response. Raises OSError unless the node answers with 200."""
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[node]}{path}", timeout=PATIENCE_S) as response:
+            return response.read().decode()
+
+    def overview(self, node):
+        """Returns the JSON of GET /api/v1/cluster, or None."""
+        status, cluster = request(self.ports[node], "GET", "/api/v1/cluster")
+        return cluster if status == 200 else None
+
+    def wait_until(self, what, condition, **pace):
+        """Like wait_for(), but treats an OSError of `condition` as false, and fails at once if a node has exited."""
+
+        def holds():
+            if exited := [node for node, process in self.processes.items() if process.poll() is not None]:
+                raise RuntimeError(f"node {exited[0]} exited while waiting for {what}")
+            with contextlib.suppress(OSError):
+                return condition()
+
+        return wait_for(what, holds, **pace)
+
+    def wait_until_ready(self):
+        for node in self.processes:
+            self.wait_until(f"node {node} to be ready", lambda: self.get(node, "/readyz"))
+
+    def wait_until_healthy(self, node):
+        self.wait_until("a healthy cluster", lambda: (cluster := self.overview(node)) and cluster["verdict"]["level"] == "healthy")
+
+    def cpu_seconds(self, node):
+        with open(f"/proc/{self.processes[node].pid}/stat") as stat:
+            return sum(map(int, stat.read().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")

@@ -1,5 +1,7 @@
 #include "tests/support/network_namespaces.hpp"
 
+#include "tests/support/waiting.hpp"
+
 #include <gtest/gtest.h>
 #include <sched.h>
 #include <spawn.h>
@@ -8,7 +10,6 @@
 #include <cerrno>
 #include <cstring>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdexcept>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -102,13 +103,12 @@ void network_namespaces::await_forwarding(const std::string& host,
     run_command({"ip", "-n", namespace_of(where), "-d", "link", "show", "dev", device}, &output);
     return output.find(text) != std::string::npos;
   };
-  for (int attempt = 0; attempt < 3000; ++attempt) {
-    if (shows(host, interface, " state UP ") &&
-        shows("switch", interface + host, " state forwarding "))
-      return;
-    ::poll(nullptr, 0, 10);
-  }
-  throw std::runtime_error{"the switch does not forward the frames of " + host};
+  const auto forwards = [&] {
+    return shows(host, interface, " state UP ") &&
+           shows("switch", interface + host, " state forwarding ");
+  };
+  if (!eventually(forwards, std::chrono::seconds{60}))
+    throw std::runtime_error{"the switch does not forward the frames of " + host};
 }
 
 void network_namespaces::add_interface(const std::string& host, const std::string& interface,

@@ -10,7 +10,6 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
-#include <poll.h>
 #include <signal.h>
 #include <sstream>
 #include <stdexcept>
@@ -40,10 +39,6 @@ std::string read_file(const std::string& path) {
 }
 
 }  // namespace
-
-void pause_between_polls() {
-  ::poll(nullptr, 0, 10);
-}
 
 process_cluster::process_cluster(std::vector<std::string> nodes, std::string extra,
                                  std::string service, std::string profile)

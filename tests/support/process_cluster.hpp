@@ -5,6 +5,8 @@
 /// If the environment variable UNDERSTUDY_TEST_TLS is set, the nodes use TLS on all ports, and so
 /// do the HTTP functions of this class, redis_client and the load generator of the benchmarks.
 
+#include "tests/support/waiting.hpp"
+
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -125,17 +127,5 @@ class process_cluster {
   std::map<std::string, ports> ports_;
   std::map<std::string, pid_t> pids_;
 };
-
-/// Polls `done` until it returns true. Returns false if `limit` expires first.
-template <class F>
-bool eventually(F done, std::chrono::milliseconds limit = std::chrono::seconds{30}) {
-  extern void pause_between_polls();
-  const auto until = std::chrono::steady_clock::now() + limit;
-  while (!done()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    pause_between_polls();
-  }
-  return true;
-}
 
 }  // namespace understudy::test

@@ -24,13 +24,19 @@ const std::vector<banned>& banned_words() {
                                                   "runtime/posix/"};
   static const std::vector<std::string_view> real_time{"runtime/live/", "runtime/net/",
                                                        "runtime/posix/", "apps/", "tests/bench/"};
+  static const std::vector<std::string_view> may_sleep = [] {
+    auto paths = real_time;
+    paths.emplace_back("tests/support/waiting.hpp");
+    return paths;
+  }();
   static const std::vector<banned> words{
       {"steady_clock::now", product, live, "use the clock port"},
       {"system_clock::now", product, live, "use the clock port"},
       {"high_resolution_clock", everything, {}, "use the clock port"},
       {"clock_gettime", product, live, "use the clock port"},
       {"gettimeofday", everything, {"tests/system/determinism/"}, "use the clock port"},
-      {"sleep_for", everything, real_time, "wait for an event"},
+      {"sleep_for", everything, may_sleep, "wait for an event"},
+      {"poll(nullptr", everything, real_time, "wait for an event"},
       {"sleep_until", everything, real_time, "wait for an event"},
       {"usleep(", everything, real_time, "wait for an event"},
       {"nanosleep(", everything, real_time, "wait for an event"},

@@ -1,10 +1,11 @@
 #pragma once
-/// The entities that tally_program.cpp hosts and that outside_client_test.cpp calls.
+/// The entities that tally_main.cpp hosts and that outside_client_test.cpp calls.
 
 #include <understudy/entity.hpp>
 
+#include "tests/support/waiting.hpp"
+
 #include <cstdio>
-#include <poll.h>
 
 #include "tests/system/actors/tally.capnp.h"
 
@@ -19,7 +20,7 @@ struct counter : understudy::entity<Count> {
   void on(Add::Reader add, Count::Builder reply) {
     if (add.getAmount() < 0) throw understudy::rejected{"the amount is negative"};
     std::fprintf(stderr, "adding to %s\n", key().c_str());
-    ::poll(nullptr, 0, add.getDelayMillis());
+    understudy::test::pause_thread(std::chrono::milliseconds{add.getDelayMillis()});
     edit().setValue(read().getValue() + add.getAmount());
     reply.setValue(read().getValue());
   }

@@ -8,6 +8,7 @@
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "tests/support/program.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <capnp/message.h>
 #include <gmock/gmock.h>
@@ -113,10 +114,7 @@ class Losses : public testing::Test {
   }
   template <class F>
   static bool eventually(F done) {
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds{90};
-    while (!done())
-      if (std::chrono::steady_clock::now() > until) return false;
-    return true;
+    return understudy::test::eventually(done, std::chrono::seconds{90});
   }
   std::string leader() {
     std::string found;

@@ -12,9 +12,6 @@
 #include <thread>
 
 namespace understudy::test {
-
-void pause_between_polls();  // Defined in process_cluster.cpp.
-
 namespace {
 
 using testing::ContainsRegex;
@@ -23,6 +20,8 @@ using testing::IsEmpty;
 using testing::Not;
 
 constexpr std::chrono::seconds moves_timeout{120};
+constexpr std::chrono::milliseconds write_interval{10};
+constexpr std::chrono::milliseconds command_interval{200};
 
 /// A client that writes new keys through one node, on its own thread.
 class background_writer {
@@ -47,7 +46,7 @@ class background_writer {
  private:
   void write(std::uint16_t port, const std::string& prefix) {
     redis_client client;
-    for (int number = 0; !is_stopped_; ++number, pause_between_polls()) {
+    for (int number = 0; !is_stopped_; ++number, pause_thread(write_interval)) {
       if (!client.connected()) client.connect(port, 30'000);
       const auto key = prefix + std::to_string(number);
       // An increment reveals a write that was executed twice.
@@ -100,10 +99,9 @@ class elastic_processes {
     std::string output;
     const std::regex expression{wanted};
     const auto matches = [&] {
-      for (int i = 0; i < 20 && !output.empty(); ++i) pause_between_polls();
       return std::regex_search(output = cluster.command("a", words).output, expression);
     };
-    if (eventually(matches, moves_timeout)) return testing::AssertionSuccess();
+    if (eventually(matches, moves_timeout, command_interval)) return testing::AssertionSuccess();
     return testing::AssertionFailure() << words << " does not print " << wanted << ":\n" << output;
   }
   /// Waits until no move is in progress, and each of the one-letter `nodes` is up with `replicas`.

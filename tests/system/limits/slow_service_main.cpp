@@ -2,8 +2,9 @@
 // handler that calls a payment gateway, and logs each execution to stderr.
 #include <understudy/app.hpp>
 
+#include "tests/support/waiting.hpp"
+
 #include <cstdio>
-#include <poll.h>
 
 #include "tests/support/record_counter.capnp.h"
 
@@ -16,7 +17,7 @@ understudy::service slow_service() {
       [](understudy::record<counter::Total>& total, counter::Add::Reader add,
          counter::Total::Builder reply) {
         std::fprintf(stderr, "charged %s\n", add.getName().cStr());
-        ::poll(nullptr, 0, static_cast<int>(add.getAmount()));
+        understudy::test::pause_thread(std::chrono::milliseconds{add.getAmount()});
         total.edit().setValue(total.read().getValue() + 1);
         reply.setValue(total.read().getValue());
       });

@@ -1,13 +1,13 @@
 // Tests the lab's node processes with real shell scripts as nodes: resource accounting and
 // restarts.
 #include "apps/lab/compare/real/node_processes.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <gtest/gtest.h>
 
 #include <csignal>
 #include <filesystem>
 #include <functional>
-#include <poll.h>
 
 namespace understudy::compare {
 namespace {
@@ -41,8 +41,7 @@ class script final : public system_under_test {
 };
 
 void wait_until(const std::function<bool()>& done) {
-  for (int i = 0; i < 10'000 && !done(); ++i) ::poll(nullptr, 0, 5);
-  EXPECT_TRUE(done()) << "the condition did not hold within 50 s";
+  EXPECT_TRUE(test::eventually(done, 50s)) << "the condition did not hold within 50 s";
 }
 
 // The usage is high for a script that consumes resources and low for a script that sleeps.

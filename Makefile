@@ -16,7 +16,7 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libjs-chart.js redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
-  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format doxygen \
+  curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format lld doxygen \
   python3 chromium chromium-driver nginx-light
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
@@ -24,11 +24,12 @@ PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || 
 FUZZ_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps build run install package check-deploy $(PROGRAMS) test docs sanitize fuzz mutants bench format tidy clean
+.PHONY: help deps build run install package check-deploy $(PROGRAMS) test soak docs sanitize fuzz mutants bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
 	@echo "make test      build everything and run all tests"
+	@echo "make soak      like make test, but with ten times the seeds in long sweeps, and with all variants of slow tests"
 	@echo "make docs      build the API reference into $(BUILD)/reference"
 	@echo "make NAME      build one program: $(PROGRAMS)"
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX)"
@@ -39,7 +40,7 @@ help:
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     build and run the benchmarks"
 	@echo "make format    run clang-format on all source files"
-	@echo "make tidy      run clang-tidy on all source files"
+	@echo "make tidy      run clang-tidy on all source files, and check that each header compiles alone"
 	@echo "make deps      install missing Debian packages"
 	@echo "make build     build everything into $(BUILD)/"
 	@echo "make clean     remove $(BUILD)/ and the build directories of the other targets"
@@ -85,8 +86,15 @@ check-deploy: package
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
 	@tests/system/deploy/check.py $(BUILD)
 
+# Tests of real processes mostly wait, so ctest runs one more test than there are cores.
+run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 1))
+
 test: build
-	@ctest --test-dir $(BUILD) --output-on-failure -j $(JOBS)
+	@$(run_tests)
+
+# tests/support/soak.hpp explains the variable.
+soak: build
+	@UNDERSTUDY_SOAK=1 $(run_tests)
 
 # Fails if a public name has no docstring. Does not compile anything.
 docs:
@@ -94,12 +102,14 @@ docs:
 	@cmake -DOUTPUT=$(BUILD)/reference -P cmake/BuildReference.cmake
 
 # The ThreadSanitizer run skips simulations, which are single-threaded. The run also skips cluster tests, because matching
-# the suppressions in tests/tsan.supp stalls an event loop for seconds.
-sanitize: deps
+# the suppressions in tests/tsan.supp stalls an event loop for seconds. A simulation must have the same trace with and without
+# AddressSanitizer, whose allocator returns other addresses.
+sanitize: build
 	@cmake -S . -B $(BUILD)-asan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=address,undefined \
 	  -DUNDERSTUDY_FUZZERS=ON
 	@cmake --build $(BUILD)-asan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-asan --output-on-failure -LE net
+	@tests/system/determinism/compare_hashes.sh $(BUILD)/tests/cluster_hashes $(BUILD)-asan/tests/cluster_hashes 20
 	@cmake -S . -B $(BUILD)-tsan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=thread
 	@cmake --build $(BUILD)-tsan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure -LE 'net|cluster|sim'
@@ -128,11 +138,15 @@ format: deps
 	@$(SOURCES) | xargs clang-format -i
 
 # clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC,
-# and the starter and the package test because they compile only against an installation.
+# and the starter and the package test because they compile only against an installation. A source file includes its own
+# header first. The last command parses each other header of the product alone, with an arbitrary check, because
+# clang-tidy refuses to run without one.
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
 	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.hpp' ':!apps/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
+	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
 
 clean:
 	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy

@@ -18,11 +18,12 @@ function(understudy_uses_programs target)
   endforeach()
 endfunction()
 
-# understudy_test(name LABEL unit|sim|cluster|net [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s])
+# understudy_test(name LABEL unit|sim|cluster|net [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s]
+#                 [PROCESSORS n])
 # Creates a GoogleTest program, and registers it as one ctest test. The program has every source file of FOLDER except
-# the files *_main.cpp, and SOURCES. COST is the approximate running time of a long test, which ctest then starts early.
+# the files *_main.cpp, and SOURCES. understudy_test_run() explains COST and PROCESSORS.
 function(understudy_test name)
-  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;FOLDER;COST" "SOURCES;LINK;PROGRAMS" ${ARGN})
+  cmake_parse_arguments(arg "LIBC_ALLOCATOR" "LABEL;FOLDER;COST;PROCESSORS" "SOURCES;LINK;PROGRAMS" ${ARGN})
   set(sources)
   set(allocator)
   if(arg_FOLDER)
@@ -40,21 +41,36 @@ function(understudy_test name)
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})
-  understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} COMMAND ${name})
+  understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} PROCESSORS ${arg_PROCESSORS} COMMAND ${name})
 endfunction()
 
-# understudy_test_run(name LABEL label [COST s] [ENVIRONMENT variable=value] COMMAND program arguments...)
+# understudy_test_run(name LABEL label [COST s] [PROCESSORS n] [SOAK] [ENVIRONMENT variable=value] COMMAND program arguments...)
 # Registers a ctest test, such as a script or a further run of a test program.
+#   COST        The approximate running time of a long test, which ctest then starts early.
+#   PROCESSORS  The number of ctest's parallel jobs that the test occupies. `make test` runs one more job than there are
+#               cores, so give 2 to a test that keeps several cores busy or that watches short timeouts. Needs COST.
+#   SOAK        Skips the test except in `make soak`. `program` must then be a path.
 function(understudy_test_run name)
-  cmake_parse_arguments(arg "" "LABEL;COST;ENVIRONMENT" "COMMAND" ${ARGN})
+  cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "COMMAND" ${ARGN})
   set(timeout 900)  # Only catches hangs. No test depends on the speed of the machine.
   if(UNDERSTUDY_SANITIZE)
     set(timeout 3600)
   endif()
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
       UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
+  if(arg_SOAK)
+    list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/only_in_soak.sh)
+  endif()
   add_test(NAME ${name} COMMAND ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${environment}")
+  if(arg_SOAK)
+    set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+  endif()
+  if(arg_PROCESSORS)
+    set_tests_properties(${name} PROPERTIES PROCESSORS ${arg_PROCESSORS})
+    # ctest fills a single free job with a narrower test. A wide test that did not start first would run last, and alone.
+    math(EXPR arg_COST "${arg_COST} + 1000")
+  endif()
   if(arg_COST)
     set_tests_properties(${name} PROPERTIES COST ${arg_COST})
   endif()

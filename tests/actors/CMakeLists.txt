@@ -15,11 +15,11 @@ understudy_test(http_test LABEL unit FOLDER http LINK understudy::app understudy
 understudy_test(leader_follower_test LABEL unit FOLDER leader_follower
                 LINK understudy::testkit understudy::manual_node raft_test_schemas)
 understudy_test(leader_follower_sim_test LABEL sim FOLDER leader_follower/simulated
-                LINK ${simulated} raft_test_schemas COST 170)
+                LINK ${simulated} raft_test_schemas COST 25)
 understudy_test(leader_leader_test LABEL sim FOLDER leader_leader
-                LINK ${simulated} understudy::record_tags crdt_test_schemas COST 140)
-understudy_test(leaderless_test LABEL sim FOLDER leaderless LINK ${simulated})
-understudy_test_run(leaderless_clients_test LABEL sim ENVIRONMENT UNDERSTUDY_COORDINATOR=client COMMAND leaderless_test)
+                LINK ${simulated} understudy::record_tags crdt_test_schemas COST 45)
+understudy_test(leaderless_test LABEL sim FOLDER leaderless LINK ${simulated} COST 15)
+understudy_test_run(leaderless_clients_test LABEL sim COST 15 ENVIRONMENT UNDERSTUDY_COORDINATOR=client COMMAND leaderless_test)
 understudy_test(multi_writer_test LABEL unit FOLDER multi_writer LINK understudy::actors understudy::simulator)
 understudy_test(assembly_test LABEL sim FOLDER node LINK ${simulated} upgrade_schemas)
 understudy_test(replica_test LABEL sim FOLDER replica LINK ${simulated} understudy::manual_node runtime_test_schemas)

@@ -5,10 +5,11 @@ understudy_test(counter_test LABEL sim FOLDER counter LINK understudy::testkit c
 understudy_test(guard_test LABEL unit FOLDER guard LINK understudy::guard_parts)
 understudy_test(kv_test LABEL sim FOLDER kv LINK understudy::kv_service understudy::testkit)
 # The comparison with a real redis-server is skipped if redis-server is not installed.
-understudy_test(kv_frontend_test LABEL unit FOLDER kv/frontend LINK understudy::kv_frontend understudy::app ${HIREDIS_LIBRARY})
-understudy_test(lab_test LABEL unit FOLDER lab LINK Threads::Threads PROGRAMS lab)
+understudy_test(kv_frontend_test LABEL unit FOLDER kv/frontend LINK understudy::kv_frontend understudy::app ${HIREDIS_LIBRARY}
+                COST 20)
+understudy_test(lab_test LABEL unit FOLDER lab LINK Threads::Threads PROGRAMS lab COST 25)
 understudy_test(compare_test LABEL sim FOLDER lab/compare LINK understudy::compare understudy::record_counter)
-understudy_test_run(documented_table LABEL sim COST 45
+understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/lab.md)
 
 # The script of the HTML report needs a JavaScript engine, which the project does not require.

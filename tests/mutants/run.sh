@@ -12,6 +12,7 @@ shift
 
 row=$(echo "$list" | grep "^$1 ") || { echo "run.sh: there is no bug $1 in runtime/mutants.def" >&2; exit 2; }
 set -- $row
+export UNDERSTUDY_SOAK=1  # A listed test may need all its seeds to detect the bug.
 run() { timeout 900 "$build/tests/$1" --gtest_fail_fast "--gtest_filter=$2" 2>&1; }
 output=$(run "$2" "$3") && echo "$output" | grep -q '^\[  PASSED  \] [1-9]' ||
   { echo "$1: BROKEN: without the bug, $2 fails or has no test $3"; exit 1; }

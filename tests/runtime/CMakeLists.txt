@@ -14,12 +14,13 @@ understudy_test(live_test LABEL unit FOLDER live LINK understudy::live)
 understudy_test(loss_journal_test LABEL unit FOLDER loss_journal SOURCES ../support/disk_backends.cpp
                 LINK understudy::live understudy::simulator)
 understudy_test(net_test LABEL unit FOLDER net SOURCES dns/sample_zone.cpp LINK understudy::live ${LDNS_LIBRARY})
-understudy_test(links_test LABEL net FOLDER net/links SOURCES live/live_cluster.cpp LINK understudy::actors understudy::live)
+understudy_test(links_test LABEL net FOLDER net/links SOURCES live/live_cluster.cpp LINK understudy::actors understudy::live
+                COST 25 PROCESSORS 2)
 understudy_test(node_test LABEL unit FOLDER node LINK understudy::manual_node runtime_test_schemas)
 understudy_test(ports_test LABEL unit FOLDER ports SOURCES ../support/disk_backends.cpp
                 LINK understudy::live understudy::simulator)
 understudy_test(service_test LABEL unit FOLDER service LINK understudy::manual_node runtime_test_schemas)
 understudy_test(simulation_test LABEL sim FOLDER simulation LINK understudy::simulator)
 understudy_test(log_test LABEL unit FOLDER storage/log LINK understudy::simulator understudy::live)
-understudy_test(state_test LABEL unit FOLDER storage/state LINK understudy::testkit understudy::rocks understudy::live)
+understudy_test(state_test LABEL unit FOLDER storage/state LINK understudy::testkit understudy::rocks understudy::live COST 20)
 understudy_test(supervision_test LABEL unit FOLDER supervision LINK understudy::manual_node)

@@ -16,16 +16,16 @@ endfunction()
 
 system_test(actors COST 65 PROGRAMS courier router_echo singleton_desk tally
             LINK understudy::client router_test_schemas tally_schemas)
-system_test(commands COST 110 PROGRAMS balance counter guard kv lab wrong_clock LINK counter_schemas)
-system_test(elastic COST 170 PROGRAMS kv wrong_clock)
+system_test(commands COST 75 PROGRAMS balance counter guard kv lab wrong_clock LINK counter_schemas)
+system_test(elastic COST 150 PROGRAMS kv wrong_clock)
 system_test(limits COST 60 PROGRAMS crashing_kv kv slow_service)
 system_test(replication COST 130 PROGRAMS kv wrong_clock)
-understudy_test_run(system_leaderless_clients_test LABEL cluster COST 35 ENVIRONMENT UNDERSTUDY_COORDINATOR=client
-                    COMMAND system_replication_test --gtest_filter=Leaderless*:NodeWithoutReplica.*:Pipelines.*)
+understudy_test_run(system_leaderless_clients_test LABEL cluster COST 35 SOAK ENVIRONMENT UNDERSTUDY_COORDINATOR=client
+                    COMMAND $<TARGET_FILE:system_replication_test> --gtest_filter=Leaderless*:NodeWithoutReplica.*:Pipelines.*)
 system_test(security COST 40 PROGRAMS kv)
-system_test(storage COST 140 PROGRAMS failing_files kv)
-system_test(upgrade COST 190 PROGRAMS kv versioned_bank)
-system_test(namespaces LABEL net COST 100 PROGRAMS balance guard kv SOURCES ../support/network_namespaces.cpp)
+system_test(storage COST 130 PROGRAMS failing_files kv)
+system_test(upgrade COST 110 PROGRAMS kv versioned_bank)
+system_test(namespaces LABEL net COST 100 PROCESSORS 2 PROGRAMS balance guard kv SOURCES ../support/network_namespaces.cpp)
 target_compile_definitions(system_namespaces_test PRIVATE PROGRAM_DIRECTORY="$<TARGET_FILE_DIR:kv>")
 
 if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT UNDERSTUDY_SANITIZE)

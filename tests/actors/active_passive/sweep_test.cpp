@@ -6,6 +6,7 @@
 // - With heartbeat safety, exactly one node holds the address after the faults have healed. The
 //   test prints the total time with two holders.
 #include "tests/actors/active_passive/sim_group.hpp"
+#include "tests/support/soak.hpp"
 
 #include <gtest/gtest.h>
 
@@ -75,7 +76,7 @@ TEST_P(ActivePassiveSweep, IsSafeUnderFaultsAndLiveAfterHealing) {
   const auto& params = GetParam();
   duration total_overlap{0};
   std::uint64_t runs = 0;
-  for_each_seed(1, params.seeds, [&](std::uint64_t seed) {
+  for_each_seed(1, soak_seeds(params.seeds), [&](std::uint64_t seed) {
     sim_group group{{.nodes = params.nodes,
                      .seed = seed,
                      .safety = params.safety,

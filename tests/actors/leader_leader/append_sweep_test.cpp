@@ -1,5 +1,6 @@
 // Sweeps of the list-append workload, which check deletes and the loss journals under faults.
 #include "tests/actors/multi_writer/append_workload.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy::append_workload {
 namespace {
@@ -7,7 +8,7 @@ namespace {
 constexpr std::size_t filler_bytes = 12'000;
 
 void sweep_leaders(std::uint64_t seeds, std::size_t filler, void (*check)(const history&)) {
-  sweep(faulty_cluster(replication_pattern::leader_leader), seeds,
+  sweep(faulty_cluster(replication_pattern::leader_leader), test::soak_seeds(seeds),
         [&](const cluster_options& options) {
           check(runner{options, filler}.run());
         });

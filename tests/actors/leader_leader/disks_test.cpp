@@ -3,6 +3,7 @@
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/actors/leader_leader/cluster_fixture.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy {
 namespace {
@@ -71,7 +72,7 @@ TEST(LeaderLeaderDisks, EmptyNodeServesOnlyAfterCatchingUp) {
 // While c is down, the peers write far more than the change logs retain, so c must catch up from a
 // snapshot. Node c then restarts with an empty disk and needs a second snapshot.
 TEST(LeaderLeaderDisks, NodeBehindTheRetainedLogCatchesUpFromASnapshot) {
-  for_each_seed(1, 3, [](std::uint64_t seed) {
+  for_each_seed(1, test::soak_seeds(3), [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
     add_now(cluster, "c", "before");
@@ -118,7 +119,7 @@ TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
 
 // Node d joins under write load. A rolling restart adds d to the configuration of a, b and c.
 TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
-  for_each_seed(1, 10, [](std::uint64_t seed) {
+  for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {
     auto options = leaders(3, seed);
     options.spares = 1;
     simulated_cluster cluster{options, counter_service};
@@ -296,7 +297,7 @@ TEST(LeaderLeaderDisks, TransientReadErrorsDoNotDiscardTheLog) {
 
 // If the sender crashes during a snapshot transfer, the receiver must discard the partial snapshot.
 TEST(LeaderLeaderDisks, ReceiverSurvivesSenderCrashDuringSnapshotTransfer) {
-  for_each_seed(1, 10, [](std::uint64_t seed) {
+  for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {
     simulated_cluster cluster{leaders(2, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
     cluster.node("b").crash();

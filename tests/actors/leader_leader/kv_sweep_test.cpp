@@ -3,6 +3,7 @@
 // entries.
 #include "apps/kv/commands/commands.hpp"
 #include "tests/actors/leader_leader/cluster_fixture.hpp"
+#include "tests/support/soak.hpp"
 
 #include <random>
 
@@ -61,7 +62,7 @@ TEST(LeaderLeaderSweep, KvReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal}) {
     auto options = leaders(3, 1);
     options.plan = fault_plan{{}, 10s, generator_options{.level = how, .length = 10s}};
-    sweep(options, 40, [](const cluster_options& with) {
+    sweep(options, test::soak_seeds(40), [](const cluster_options& with) {
       simulated_cluster cluster{with, kv::make_service};
       disorder clients{cluster, with.seed};
       cluster.run_safety_phase();

@@ -1,6 +1,7 @@
 // Runs the counter service with many seeds under all kinds of faults. After every event,
 // cluster_checks compares the replicas that have applied the same entries.
 #include "tests/actors/leader_leader/cluster_fixture.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy {
 namespace {
@@ -19,7 +20,7 @@ TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
                                                        {fault_kind::restore_backup, 0},
                                                        {fault_kind::disk_rollback, 0},
                                                        {fault_kind::clone, 0}};
-  sweep(under(intensity::rough, disks_stay), 40, [](const cluster_options& how) {
+  sweep(under(intensity::rough, disks_stay), test::soak_seeds(40), [](const cluster_options& how) {
     simulated_cluster cluster{how, counter_service};
     writers clients{cluster};
     cluster.run_safety_phase();
@@ -34,7 +35,7 @@ TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
 
 TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal})
-    sweep(under(how, {}), 60, [](const cluster_options& with) {
+    sweep(under(how, {}), test::soak_seeds(60), [](const cluster_options& with) {
       simulated_cluster cluster{with, counter_service};
       writers clients{cluster, 20ms, 500};
       cluster.run_safety_phase();

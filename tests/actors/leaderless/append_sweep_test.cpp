@@ -1,5 +1,6 @@
 // Sweeps of the list-append workload, which check deletes and the loss journals under faults.
 #include "tests/actors/multi_writer/append_workload.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy::append_workload {
 namespace {
@@ -11,7 +12,9 @@ void sweep_both_levels(std::size_t filler_bytes, void (*check)(const history&)) 
   for (const auto level : {acknowledgement::quorum, acknowledgement::async}) {
     auto options = faulty_cluster(replication_pattern::leaderless);
     options.acknowledge = level;
-    sweep(options, 8, [&](const cluster_options& run) { check(runner{run, filler_bytes}.run()); });
+    sweep(options, test::soak_seeds(8), [&](const cluster_options& run) {
+      check(runner{run, filler_bytes}.run());
+    });
   }
 }
 

@@ -4,6 +4,7 @@
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/actors/node/vip_cluster.hpp"
+#include "tests/support/soak.hpp"
 
 #include <caf/send.hpp>
 #include <gtest/gtest.h>
@@ -127,7 +128,7 @@ TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
   const auto& params = GetParam();
   std::size_t runs = 0;
   std::size_t moves = 0;  // Includes the first acquisition of each run.
-  for_each_seed(1, params.seeds, [&](std::uint64_t seed) {
+  for_each_seed(1, soak_seeds(params.seeds), [&](std::uint64_t seed) {
     vip_cluster cluster{{.nodes = params.nodes,
                          .seed = seed,
                          .fault_intensity = params.fault_intensity,
@@ -147,6 +148,7 @@ TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
     ++runs;
   });
   std::printf("%s: %zu runs, the address moved %zu times\n", params.name, runs, moves - runs);
+  if (!is_soak()) return;
   EXPECT_GT(moves, runs + runs / 4)
       << "the faults moved the address too rarely for a meaningful test";
 }

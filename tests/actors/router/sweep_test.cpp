@@ -4,6 +4,7 @@
 // the number of seeds.
 #include "runtime/simulation/gtest.hpp"
 #include "tests/actors/router/routed_cluster.hpp"
+#include "tests/support/soak.hpp"
 
 #include <gtest/gtest.h>
 
@@ -15,7 +16,7 @@ using namespace std::chrono_literals;
 class RouterSweep : public testing::TestWithParam<intensity> {};
 
 TEST_P(RouterSweep, SucceedsWithOneHealthyNodeAndNeverExecutesTwice) {
-  for_each_seed(1, 100, [](std::uint64_t seed) {
+  for_each_seed(1, soak_seeds(100), [](std::uint64_t seed) {
     routed_cluster cluster{seed};
     auto& sim = cluster.sim();
     cluster.load().interval = 5ms;

@@ -1,6 +1,7 @@
 // Tests that the simulation of a whole cluster under brutal faults is deterministic: the seed
 // determines the trace, and no code reads the real clock or the kernel's randomness.
 #include "runtime/simulation/gtest.hpp"
+#include "tests/support/soak.hpp"
 #include "tests/system/determinism/cluster_hashes.hpp"
 #include "tests/system/determinism/syscall_counter.hpp"
 
@@ -16,7 +17,7 @@ namespace {
 
 TEST(ClusterDeterminism, SameSeedProducesSameTrace) {
   std::set<std::uint64_t> different;
-  for_each_seed(1, hashed_seeds, [&](std::uint64_t seed) {
+  for_each_seed(1, soak_seeds(hashed_seeds), [&](std::uint64_t seed) {
     const auto hash = cluster_hash(seed);
     EXPECT_EQ(hash, cluster_hash(seed)) << "seed " << seed;
     EXPECT_TRUE(different.insert(hash).second)

@@ -1,6 +1,7 @@
 // The elastic cluster with real processes, through the commands that an operator uses.
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
+#include "tests/support/soak.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -192,6 +193,7 @@ TEST(Scaling, LeaderlessGrowsAndShrinksWithoutALostWrite) {
 }
 
 TEST(Scaling, LeaderLeaderGrowsAndShrinksWithoutALostWrite) {
+  if (!is_soak()) GTEST_SKIP() << "runs only in a soak";
   grow_and_shrink("replication = \"leader-leader\"\n", 1, 1);
 }
 

@@ -1,6 +1,7 @@
 // Tests failed syncs and torn writes with real kv processes. No node acknowledges a write that was
 // not synced, and no acknowledged write is lost.
 #include "tests/support/disk_cluster.hpp"
+#include "tests/support/soak.hpp"
 
 #include <signal.h>
 
@@ -63,7 +64,8 @@ TEST_P(FailingDiskOfTheLeader, CausesAFailover) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, FailingDiskOfTheLeader,
-                         testing::Values("sync EIO .log", "write EIO .log", "write torn .log"),
+                         testing::ValuesIn(soak_variants<const char*>(
+                             {"sync EIO .log"}, {"write EIO .log", "write torn .log"})),
                          [](const auto& about) {
                            std::string name{about.param};
                            std::erase_if(name, [](char c) { return !std::isalpha(c); });

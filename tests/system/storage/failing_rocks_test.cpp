@@ -2,6 +2,7 @@
 // force frequent flushes.
 #include "tests/support/disk_cluster.hpp"
 #include "tests/support/small_disk.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy::test {
 namespace {
@@ -135,7 +136,8 @@ TEST_P(FailingRocksDisk, OnTheLeaderCausesAFailover) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Each, FailingRocksDisk,
-                         testing::Values("write EIO .sst", "sync EIO .sst", "write EIO MANIFEST"),
+                         testing::ValuesIn(soak_variants<const char*>(
+                             {"write EIO .sst"}, {"sync EIO .sst", "write EIO MANIFEST"})),
                          [](const auto& about) {
                            std::string name{about.param};
                            std::erase_if(name, [](char c) { return !std::isalpha(c); });

@@ -3,6 +3,7 @@
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/scoped_variable.hpp"
+#include "tests/support/soak.hpp"
 
 #include <gmock/gmock.h>
 
@@ -302,11 +303,12 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
   EXPECT_TRUE(eventually([&] { return cluster.run("c", {"SET", "x", "3"}) == "OK"; }));
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    Patterns, LostMajorityOf,
-    testing::Values(recovery_setup{raft + "durability = \"interval\"\n", true},
-                    recovery_setup{raft + "partitions = 4\nstate = \"rocksdb\"\n"},
-                    recovery_setup{leader_leader}, recovery_setup{leaderless}));
+INSTANTIATE_TEST_SUITE_P(Patterns, LostMajorityOf,
+                         testing::ValuesIn(soak_variants<recovery_setup>(
+                             {recovery_setup{raft + "durability = \"interval\"\n", true},
+                              recovery_setup{leaderless}},
+                             {recovery_setup{raft + "partitions = 4\nstate = \"rocksdb\"\n"},
+                              recovery_setup{leader_leader}})));
 
 TEST(LostMajority, OfATestCopyDoesNotStopTheOriginalCluster) {
   operated_cluster original{raft};
@@ -373,7 +375,9 @@ TEST_P(Recipe, ContinuesAfterAMajorityOfTheDisksIsLost) {
   EXPECT_EQ(cluster.run("c", {"INCR", "x"}), "2");
 }
 
-INSTANTIATE_TEST_SUITE_P(Patterns, Recipe, testing::Values(raft, leader_leader, leaderless));
+INSTANTIATE_TEST_SUITE_P(Patterns, Recipe,
+                         testing::ValuesIn(soak_variants<std::string>({raft}, {leader_leader,
+                                                                               leaderless})));
 
 TEST(Recipes, RepairAWrongClusterId) {
   operated_cluster cluster{raft};

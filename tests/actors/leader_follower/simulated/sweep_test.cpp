@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
+#include "tests/support/soak.hpp"
 
 #include <gtest/gtest.h>
 
@@ -331,7 +332,8 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
       cluster.sim().fail(leader + " is not the leader 40 s after healing");
   }
 
-  /// Checks that the sweeps together reached every coverage point. Skipped unless all sweeps ran.
+  /// Checks that the sweeps together reached every coverage point. Skipped unless all sweeps ran
+  /// all their seeds, as in a soak.
   static void TearDownTestSuite() {
     if (swept_ != kinds().size()) return;
     for (std::size_t i = 0; i < coverage_point_count; ++i) {
@@ -357,7 +359,7 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
 TEST_P(Sweep, IsSafeUnderFaultsAndLiveAfterHealing) {
   const auto& kind = GetParam();
   std::uint64_t runs = 0;
-  sweep(kind.how, kind.seeds, [&](const cluster_options& how) {
+  sweep(kind.how, soak_seeds(kind.seeds), [&](const cluster_options& how) {
     sim_cluster cluster{how, kind.limits, kind.acknowledge};
     cluster.work().modes = kind.modes;
     if (kind.busy) cluster.work().keys = 1;

@@ -9,8 +9,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 inline service append_service() {
   service s{"lists"};
   auto copy = [](Register::Reader from, Register::Builder to) { to.setItems(from.getItems()); };

@@ -9,8 +9,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 class fake_log : public change_log {
  public:
   fake_log() = default;

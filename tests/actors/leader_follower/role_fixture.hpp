@@ -11,10 +11,8 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
-inline std::unique_ptr<replica_store> store_with(std::unique_ptr<change_log> log) {
-  auto store = std::make_unique<replica_store>();
+inline std::unique_ptr<raft::replica_store> store_with(std::unique_ptr<change_log> log) {
+  auto store = std::make_unique<raft::replica_store>();
   store->log = std::move(log);
   store->state = make_memory_state();
   return store;
@@ -24,22 +22,25 @@ inline actor_key test_replica_key() {
   return actor_key_of("replica/lists");
 }
 
-inline role_args make_role_args(const manual_node& at, std::unique_ptr<replica_store> store,
-                                caf::actor replica = {}, const acknowledge_policy& acknowledge = {},
-                                service definition = service{"lists"}) {
-  auto replica_group = std::make_shared<const group>(group{.service = std::move(definition),
-                                                           .partition = {},
-                                                           .name = "lists",
-                                                           .directory = "lists/log",
-                                                           .replica = test_replica_key(),
-                                                           .monitor = {},
-                                                           .limits = {},
-                                                           .acknowledge = acknowledge,
-                                                           .views = at.node()->views});
+inline raft::role_args make_role_args(const manual_node& at,
+                                      std::unique_ptr<raft::replica_store> store,
+                                      caf::actor replica = {},
+                                      const raft::acknowledge_policy& acknowledge = {},
+                                      service definition = service{"lists"}) {
+  auto replica_group =
+      std::make_shared<const raft::group>(raft::group{.service = std::move(definition),
+                                                      .partition = {},
+                                                      .name = "lists",
+                                                      .directory = "lists/log",
+                                                      .replica = test_replica_key(),
+                                                      .monitor = {},
+                                                      .limits = {},
+                                                      .acknowledge = acknowledge,
+                                                      .views = at.node()->views});
   return {at.node(),
           std::move(replica_group),
           std::move(replica),
-          std::make_shared<std::unique_ptr<replica_store>>(std::move(store)),
+          std::make_shared<std::unique_ptr<raft::replica_store>>(std::move(store)),
           "",
           false};
 }

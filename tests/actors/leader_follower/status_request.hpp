@@ -13,8 +13,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 /// Stores the ServiceStatus frame in `result` and quits.
 class status_request final : public node_actor {
  public:

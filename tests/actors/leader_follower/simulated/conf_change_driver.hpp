@@ -14,8 +14,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 /// State shared by all conf_change_driver actors of one simulation.
 struct conf_change_workload {
   bool running = false;

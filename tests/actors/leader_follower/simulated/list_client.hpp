@@ -16,8 +16,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 /// State shared by all clients of one simulation.
 struct workload {
   list_history history;

@@ -22,8 +22,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 struct operation {
   std::string key;
   std::uint64_t item = 0;    ///< 0 means a read.

@@ -11,8 +11,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 using final_lists = std::map<std::string, std::vector<std::uint64_t>>;
 
 /// A loss journal record of the list-append service.

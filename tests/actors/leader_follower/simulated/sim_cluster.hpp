@@ -25,20 +25,18 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 /// Returns limits with small log segments. Simulated nodes restart often and read the whole last
 /// segment on each start.
-inline group_limits small_segments() {
-  group_limits limits;
+inline raft::group_limits small_segments() {
+  raft::group_limits limits;
   limits.log.segment_bytes = limits.snapshot_bytes = limits.retention.bytes = 256u << 10;
   return limits;
 }
 
 /// Returns limits that trigger a snapshot every few entries and retain almost no log behind the
 /// snapshot.
-inline group_limits tiny_snapshots() {
-  group_limits limits;
+inline raft::group_limits tiny_snapshots() {
+  raft::group_limits limits;
   limits.snapshot_bytes = 3000;
   limits.snapshot_chunk_bytes = 1000;
   limits.snapshot_rate = 4u << 20;
@@ -48,15 +46,15 @@ inline group_limits tiny_snapshots() {
 }
 
 /// Returns `limits` with a log sync interval of 50 ms.
-inline group_limits synced_at_intervals(group_limits limits) {
+inline raft::group_limits synced_at_intervals(raft::group_limits limits) {
   limits.log.sync_interval = std::chrono::milliseconds{50};
   return limits;
 }
 
 class sim_cluster {
  public:
-  explicit sim_cluster(cluster_options how, group_limits limits = small_segments(),
-                       acknowledge_policy acknowledge = {});
+  explicit sim_cluster(cluster_options how, raft::group_limits limits = small_segments(),
+                       raft::acknowledge_policy acknowledge = {});
 
   simulated_cluster& cluster() { return cluster_; }
   simulation& sim() { return cluster_.world(); }
@@ -120,7 +118,7 @@ class sim_cluster {
   void check_truncations(const std::string& node);
   /// Kills the node and reads the state of its replicas from disk.
   std::vector<final_state> final_states_of(const std::string& node);
-  static final_state final_state_of(replica_store& store);
+  static final_state final_state_of(raft::replica_store& store);
   std::vector<std::string> loss_directories_of(const std::string& node);
 
   std::shared_ptr<workload> work_;

@@ -18,13 +18,11 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 class truncation_observer {
  public:
   /// Inspects the replica's tail. Call after every event of the replica. `name` identifies the node
   /// and, with several partitions, the group.
-  void observe(const std::string& name, const replica_store& store);
+  void observe(const std::string& name, const raft::replica_store& store);
   /// Returns the number of truncated entries with client writes, over all replicas.
   std::size_t truncated_count() const;
   /// Returns a description of the first error in the journal in `directory`, or nullopt if the
@@ -47,7 +45,7 @@ class truncation_observer {
   };
 
   static content content_of(const log_entry& entry);
-  static bool is_tail_unchanged(const replica& before, const replica_store& store);
+  static bool is_tail_unchanged(const replica& before, const raft::replica_store& store);
 
   std::map<std::string, replica> replicas_;
 };

@@ -48,15 +48,14 @@ call_step next_step(const call& c, time_point now, const call_timing& timing) {
   if (c.attempts.size() >= attempts_max) return call_step::wait;
   if (newest == nullptr) return call_step::retry;
   if (now - newest->sent_at >= timing.attempt_timeout) return call_step::retry;
-  const bool may_hedge = !c.hedged && timing.hedge_delay > duration{0};
-  return may_hedge && now - newest->sent_at >= timing.hedge_delay ? call_step::hedge
+  return !c.hedged && now - newest->sent_at >= timing.hedge_delay ? call_step::hedge
                                                                   : call_step::wait;
 }
 
 time_point next_step_at(const call& c, time_point now, const call_timing& timing) {
   auto next = now + (c.is_in_doubt() ? timing.budget_poll_interval : timing.unsent_retry_interval);
   if (const auto* newest = c.latest_open_attempt(); newest != nullptr) {
-    const bool may_hedge = c.idempotent && !c.hedged && timing.hedge_delay > duration{0};
+    const bool may_hedge = c.idempotent && !c.hedged;
     next = newest->sent_at + (may_hedge      ? timing.hedge_delay
                               : c.idempotent ? timing.attempt_timeout
                                              : resend_timeout(*newest, timing));

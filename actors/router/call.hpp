@@ -39,7 +39,6 @@ struct call {
   bool hedged = false;
   time_point submitted_at;
   time_point deadline;
-  std::uint64_t affinity = 0;  ///< The position of the request's key on the hash ring.
   std::vector<attempt> attempts;
 
   /// Returns true if a node may have executed the request or may still execute the request.
@@ -54,7 +53,7 @@ struct call {
 
 struct call_timing {
   duration attempt_timeout{0};
-  duration hedge_delay{0};  ///< 0 disables hedging.
+  duration hedge_delay{0};
   /// How often a request that waits to be retried checks whether the router's retry budget (a token
   /// bucket) allows the retry.
   duration budget_poll_interval{0};

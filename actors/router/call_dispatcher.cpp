@@ -30,14 +30,12 @@ call_dispatcher::call_dispatcher(client_channel channel, target_table& targets,
       idempotent_types_(idempotent_types) {}
 
 call& call_dispatcher::start(request_sequence id, const fill_request& fill,
-                             std::chrono::milliseconds timeout, std::uint64_t affinity,
-                             std::size_t words_hint) {
+                             std::chrono::milliseconds timeout, std::size_t words_hint) {
   call created;
   created.submitted_at = channel_.now();
   created.deadline = created.submitted_at + timeout;
-  created.affinity = affinity;
   // The target is chosen first, so that the usual call is encoded only once.
-  const auto index = targets_.choose(affinity, created.submitted_at, *channel_.node().ports.random);
+  const auto index = targets_.choose(created.submitted_at, *channel_.node().ports.random);
   const auto build = [&](message::SubmitBatch::Builder batch) {
     batch.setTimeoutMillis(static_cast<std::uint32_t>(timeout.count()));
     batch.setFirstSentAt(timestamp_of(channel_.node()));
@@ -62,9 +60,8 @@ bool call_dispatcher::send_to_any(request_sequence id, call& pending) {
         return unreachable[index] ||
                (untried_only ? pending.has_tried(index) : pending.is_waiting_for(index));
       };
-      while (const auto index =
-                 targets_.choose(pending.affinity, channel_.now(), *channel_.node().ports.random,
-                                 is_excluded, lowest_tier)) {
+      while (const auto index = targets_.choose(channel_.now(), *channel_.node().ports.random,
+                                                is_excluded, lowest_tier)) {
         pending.request_frame = reencode(pending, targets_[*index]);
         if (send_attempt(id, pending, *index)) return true;
         unreachable[*index] = true;
@@ -84,7 +81,7 @@ void call_dispatcher::resend(call& pending) {
 bool call_dispatcher::has_untried_target(const call& pending) {
   const auto is_excluded = [&](std::size_t index) { return pending.has_tried(index); };
   return targets_
-      .choose(pending.affinity, channel_.now(), *channel_.node().ports.random, is_excluded,
+      .choose(channel_.now(), *channel_.node().ports.random, is_excluded,
               target_table::tier::healthy)
       .has_value();
 }

@@ -46,10 +46,9 @@ class call_dispatcher {
                   const std::set<std::uint64_t>& idempotent_types);
 
   /// Adds the request `id` and sends the request to a node, if a node is available. `fill` sets the
-  /// type and body of the request. `affinity` is the position of the request's key on the
-  /// consistent-hashing ring.
+  /// type and body of the request.
   call& start(request_sequence id, const fill_request& fill, std::chrono::milliseconds timeout,
-              std::uint64_t affinity, std::size_t words_hint);
+              std::size_t words_hint);
 
   /// Sends the request `pending` to one more node. Skips nodes where an earlier attempt of the
   /// request has neither timed out nor been rejected. Prefers healthy nodes, and among equally
@@ -61,8 +60,7 @@ class call_dispatcher {
   /// deduplicates the request. A target that has lost the session rejects the request.
   void resend(call& pending);
 
-  /// Returns true if a healthy target exists that the call has not tried. Like any choice of a
-  /// target, the check advances the state of the load balancer.
+  /// Returns true if a healthy target exists that the call has not tried.
   bool has_untried_target(const call& pending);
 
   /// Records that the target has rejected the attempt and will never execute the attempt.

@@ -19,42 +19,27 @@
 
 namespace understudy {
 
-struct health_options {
-  /// The interval between health checks. 0 selects a quarter of the node's `heartbeat_timeout`.
-  duration check_interval{0};
-  /// A node that misses more consecutive health checks than this limit is down.
-  unsigned missed_checks_max = 3;
-  /// The number of consecutive failed requests after which the router ejects a node, that is, stops
-  /// using the node for a while.
-  unsigned failures_max = 5;
-  /// How long the router avoids a node after ejecting the node for failed requests the first time.
-  /// The n-th ejection lasts n times as long.
-  duration ejection_time_base = std::chrono::seconds{1};
-  duration ejection_time_max = std::chrono::seconds{30};
-  /// The maximum fraction of the known nodes that may be ejected at the same time.
-  double ejection_ratio_max = 0.5;
-  /// If the fraction of healthy nodes is below this threshold, the router uses all nodes.
-  double panic_threshold = 0.3;
-  duration slow_start = std::chrono::seconds{1};
-};
-
 /// Returns true if the router may eject (temporarily stop using) one more node, when `ejected` of
-/// the `known` nodes are already ejected. At most the fraction `ratio_max` of the nodes may be
-/// ejected, but one ejection is always allowed among two or more nodes. The last node is never
-/// ejected.
-bool can_eject(std::size_t ejected, std::size_t known, double ratio_max);
+/// the `known` nodes are already ejected. At most half of the nodes may be ejected.
+bool can_eject(std::size_t ejected, std::size_t known);
 
-/// Returns true if so few nodes are usable that the router should ignore the health checks (panic
-/// mode).
-bool should_panic(std::size_t usable, std::size_t known, double panic_threshold);
+/// Returns true if fewer than 30 % of the known nodes are usable. The router then ignores the
+/// health checks (panic mode).
+bool should_panic(std::size_t usable, std::size_t known);
 
-/// Returns the weight of a recovered node, which rises linearly to 1 during `window` and is at
+/// Returns the weight of a recovered node, which rises linearly to 1 within a second and is at
 /// least 0.1.
-double slow_start_weight(duration since_recovery, duration window);
+double slow_start_weight(duration since_recovery);
 
 class target_health {
  public:
-  explicit target_health(const health_options& options) : options_(&options) {}
+  /// A node that misses more consecutive health checks than this limit is down.
+  static constexpr unsigned missed_checks_max = 3;
+  /// The number of consecutive failed requests after which the router ejects a node.
+  static constexpr unsigned failures_max = 5;
+  /// The length of a node's first ejection. The n-th ejection lasts n times as long.
+  static constexpr duration ejection_time_base = std::chrono::seconds{1};
+  static constexpr duration ejection_time_max = std::chrono::seconds{30};
 
   // -- Active health checks
   /// Records that a health check was sent. Returns true if the node has just become down.
@@ -63,19 +48,18 @@ class target_health {
   /// Records that the heartbeat monitor suspects the node. Returns true if the node has just become
   /// down.
   bool suspect();
-  bool is_down() const { return suspected_ || missed_checks_ > options_->missed_checks_max; }
+  bool is_down() const { return suspected_ || missed_checks_ > missed_checks_max; }
 
   // -- Passive outlier detection
   void record_success() { consecutive_failures_ = 0; }
   /// Records a failed request. Returns true if the node should be ejected.
-  bool record_failure() { return ++consecutive_failures_ >= options_->failures_max; }
+  bool record_failure() { return ++consecutive_failures_ >= failures_max; }
   void eject(time_point now);
   bool is_ejected(time_point now) const { return now < ejected_until_; }
 
   double weight(time_point now) const;
 
  private:
-  const health_options* options_;
   unsigned missed_checks_ = 0;  ///< The number of health checks sent since the last reply.
   bool suspected_ = false;
   unsigned consecutive_failures_ = 0;

@@ -12,18 +12,17 @@ void latency_window::add(duration latency) {
 void latency_window::refresh() {
   auto sorted = samples_;
   const auto filled = std::min<std::size_t>(count_, size);
-  const auto rank =
-      std::min(filled - 1, static_cast<std::size_t>(static_cast<double>(filled) * quantile_));
+  const auto rank = filled * 95 / 100;
   const auto nth = sorted.begin() + static_cast<std::ptrdiff_t>(rank);
   std::nth_element(sorted.begin(), nth, sorted.begin() + static_cast<std::ptrdiff_t>(filled));
   estimate_ = duration{*nth};
 }
 
-duration hedge_delay(const latency_window& latencies, const hedge_options& options,
-                     duration attempt_timeout) {
+duration hedge_delay(const latency_window& latencies, duration attempt_timeout) {
+  constexpr duration delay_min = std::chrono::milliseconds{2};
   const auto upper_bound = attempt_timeout / 2;
   if (latencies.estimate() == duration{0}) return upper_bound;
-  return std::clamp(latencies.estimate(), std::min(options.delay_min, upper_bound), upper_bound);
+  return std::clamp(latencies.estimate(), std::min(delay_min, upper_bound), upper_bound);
 }
 
 }  // namespace understudy

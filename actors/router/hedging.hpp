@@ -1,6 +1,6 @@
 #pragma once
 /// Computes the delay for hedged requests. Hedging hides a slow node. The load balancer waits for a
-/// reply to an idempotent request for a quantile (by default 95%) of the recent latencies. It then
+/// reply to an idempotent request for the 95th percentile of the recent latencies. It then
 /// also sends the request to a second node, and uses the first reply.
 ///
 /// Source: Dean and Barroso, "The Tail at Scale", 2013.
@@ -13,20 +13,11 @@
 
 namespace understudy {
 
-struct hedge_options {
-  bool enabled = true;
-  /// The minimum delay before a hedged request.
-  duration delay_min = std::chrono::milliseconds{2};
-  double quantile = 0.95;
-};
-
-/// Estimates a latency quantile from a sliding window of the most recent replies.
+/// Estimates the 95th percentile of the latency from a sliding window of the most recent replies.
 class latency_window {
  public:
-  explicit latency_window(double quantile = 0.95) : quantile_(quantile) {}
-
   void add(duration latency);
-  /// Returns the estimated quantile, or 0 until `refresh_period` samples have been added.
+  /// Returns the estimate, or 0 until `refresh_period` samples have been added.
   duration estimate() const { return estimate_; }
 
   static constexpr std::size_t size = 256;
@@ -35,15 +26,13 @@ class latency_window {
  private:
   void refresh();
 
-  double quantile_;
   std::array<std::int64_t, size> samples_{};
   std::uint64_t count_ = 0;
   duration estimate_{0};
 };
 
 /// Returns how long the router waits for a reply before it also sends the request to a second node
-/// (hedging). The delay is at most half of `attempt_timeout`.
-duration hedge_delay(const latency_window& latencies, const hedge_options& options,
-                     duration attempt_timeout);
+/// (hedging). The delay is at least 2 ms, but never more than half of `attempt_timeout`.
+duration hedge_delay(const latency_window& latencies, duration attempt_timeout);
 
 }  // namespace understudy

@@ -8,11 +8,11 @@ void retry_budget::refill(time_point now) {
   if (now <= refilled_at_) return;
   const std::chrono::duration<double> elapsed = now - refilled_at_;
   refilled_at_ = now;
-  tokens_ = std::min(options_.tokens_max, tokens_ + elapsed.count() * options_.per_second_min);
+  tokens_ = std::min(tokens_max, tokens_ + elapsed.count() * tokens_per_second);
 }
 
 void retry_budget::deposit() {
-  tokens_ = std::min(options_.tokens_max, tokens_ + options_.ratio);
+  tokens_ = std::min(tokens_max, tokens_ + tokens_per_request);
 }
 
 bool retry_budget::try_withdraw(time_point now) {
@@ -24,7 +24,7 @@ bool retry_budget::try_withdraw(time_point now) {
 
 void retry_budget::force_withdraw(time_point now) {
   refill(now);
-  tokens_ = std::max(-options_.tokens_max, tokens_ - 1);
+  tokens_ = std::max(-tokens_max, tokens_ - 1);
 }
 
 double retry_budget::tokens(time_point now) {

@@ -3,7 +3,7 @@
 /// bucket limits retries and hedges (extra copies of slow requests) to a fraction of all requests.
 /// The caller passes in the time.
 ///
-/// Each request deposits `ratio` tokens, each second adds `per_second_min` tokens, and each retry
+/// Each request and each second add tokens, and each retry
 /// withdraws one token. A failover from a failed node is always allowed, because a failover adds no
 /// load to the cluster. A failover may overdraw the bucket, which delays later retries and hedges.
 ///
@@ -13,16 +13,14 @@
 
 namespace understudy {
 
-struct retry_options {
-  double ratio = 0.2;
-  double per_second_min = 10;
-  double tokens_max = 100;
-};
-
 class retry_budget {
  public:
-  retry_budget(const retry_options& options, time_point now)
-      : options_(options), tokens_(options.per_second_min), refilled_at_(now) {}
+  static constexpr double tokens_per_request = 0.2;
+  static constexpr double tokens_per_second = 10;
+  /// The limit on the savings, and on the debt.
+  static constexpr double tokens_max = 100;
+
+  explicit retry_budget(time_point now) : refilled_at_(now) {}
 
   /// Adds the tokens that one new request earns.
   void deposit();
@@ -36,8 +34,7 @@ class retry_budget {
  private:
   void refill(time_point now);
 
-  retry_options options_;
-  double tokens_;
+  double tokens_ = tokens_per_second;
   time_point refilled_at_;
 };
 

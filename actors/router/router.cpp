@@ -35,11 +35,6 @@ std::set<std::uint64_t> idempotent_types(const service& definition) {
 
 std::shared_ptr<router> router::make(node_ptr node, caf::actor host, actor_key key, options config,
                                      outcome_callback on_outcome) {
-  const auto heartbeat_timeout = node->timing.heartbeat_timeout;
-  if (config.health.check_interval <= duration{0})
-    config.health.check_interval = heartbeat_timeout / 4;
-  if (config.attempt_timeout <= duration{0}) config.attempt_timeout = heartbeat_timeout / 2;
-  if (config.timeout.count() <= 0) config.timeout = node->timing.request_timeout;
   std::shared_ptr<router> created{
       new router{std::move(node), std::move(host), key, std::move(config), std::move(on_outcome)}};
   created->run_health_checks();
@@ -53,14 +48,12 @@ router::router(node_ptr node, caf::actor host, actor_key key, options config,
       options_(std::move(config)),
       on_outcome_(std::move(on_outcome)),
       counters_(make_counters(channel_.node(), options_.service)),
-      targets_(options_.targets.empty() ? channel_.node().nodes() : options_.targets,
-               options_.balancing, options_.health),
-      monitor_(channel_, options_.service, targets_, options_.health,
+      targets_(channel_.node().nodes()),
+      monitor_(channel_, options_.service, targets_,
                {.on_target_up = [this] { on_target_up(); },
                 .on_target_down = [this](std::size_t index) { on_target_down(index); }}),
       calls_(channel_, targets_, monitor_, options_.idempotent_types),
-      budget_(options_.retries, now()),
-      latencies_(options_.hedging.quantile) {}
+      budget_(now()) {}
 
 router::counters router::make_counters(const node_context& node, const std::string& service_name) {
   const auto counter = [&](const char* name, const char* help, metrics::labels labels) {
@@ -100,11 +93,11 @@ void router::watch_nodes() {
     post(heartbeats, understudy::watch_nodes{host_});
 }
 
-request_sequence router::submit(const fill_function& fill, const request_options& request,
+request_sequence router::submit(const fill_function& fill, std::chrono::milliseconds timeout,
                                 std::size_t words_hint) {
   const auto id = next_id_;
   next_id_ = next_id_.next();
-  if (calls_.size() >= options_.pending_max) {
+  if (calls_.size() >= pending_max) {
     counters_.rejected.add();
     on_outcome_(id, {outcome_kind::rejected,
                      message::Reason::OVERLOADED,
@@ -113,11 +106,9 @@ request_sequence router::submit(const fill_function& fill, const request_options
     return id;
   }
   budget_.deposit();
-  const auto timeout =
-      request.timeout.count() > 0 ? std::min(request.timeout, options_.timeout) : options_.timeout;
-  const bool hashed = options_.balancing.strategy == balancing_strategy::consistent_hash;
-  const std::uint64_t affinity = hashed ? hash_ring::hash_key(request.key) : 0;
-  schedule(id, calls_.start(id, fill, timeout, affinity, words_hint));
+  const auto timeout_max = channel_.node().timing.request_timeout;
+  if (timeout.count() <= 0 || timeout > timeout_max) timeout = timeout_max;
+  schedule(id, calls_.start(id, fill, timeout, words_hint));
   return id;
 }
 
@@ -208,12 +199,12 @@ void router::complete(request_sequence id, const outcome& result) {
 // -- Changes of targets
 
 void router::run_health_checks() {
-  if (options_.targets.empty()) monitor_.set_nodes(channel_.node().view()->nodes);
+  monitor_.set_nodes(channel_.node().view()->nodes);
   monitor_.check_all();
   auto repeat = [weak = weak_from_this()] {
     if (auto self = weak.lock()) self->run_health_checks();
   };
-  channel_.node().ports.clock->after(options_.health.check_interval, host_,
+  channel_.node().ports.clock->after(channel_.node().timing.heartbeat_timeout / 4, host_,
                                      task{std::move(repeat)});
 }
 
@@ -250,10 +241,9 @@ void router::fail_over(request_sequence id, call& pending) {
 // -- Retries, hedges and timeouts
 
 call_timing router::current_times() const {
-  return {.attempt_timeout = options_.attempt_timeout,
-          .hedge_delay = options_.hedging.enabled
-                             ? hedge_delay(latencies_, options_.hedging, options_.attempt_timeout)
-                             : duration{0},
+  const auto attempt_timeout = channel_.node().timing.heartbeat_timeout / 2;
+  return {.attempt_timeout = attempt_timeout,
+          .hedge_delay = hedge_delay(latencies_, attempt_timeout),
           .budget_poll_interval = 10ms,
           .unsent_retry_interval = 50ms};
 }

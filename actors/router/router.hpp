@@ -1,6 +1,6 @@
 #pragma once
 /// A client-side load balancer with retries and hedged requests. The router serves active-active
-/// services (replication "none"), in which every node executes requests.
+/// services (replication "none"), in which every node of the cluster view executes requests.
 ///
 /// The router lives inside a host actor and must be used only from that actor's context. Each
 /// request gets exactly one outcome: done, rejected (certainly not executed) or unknown.
@@ -45,25 +45,10 @@ class router : public std::enable_shared_from_this<router> {
   struct options {
     std::string service;
     std::set<std::uint64_t> idempotent_types{};  ///< Cap'n Proto type ids; see `idempotent_types`.
-    /// The nodes to route to. Empty selects the nodes of the cluster view, which the router reads
-    /// before each round of health checks.
-    std::vector<peer> targets{};
-    balancing_options balancing{};
-    health_options health{};
-    retry_options retries{};
-    hedge_options hedging{};
-    /// The time that one node has to reply before a retry. 0 selects half of the node's
-    /// `heartbeat_timeout`.
-    duration attempt_timeout{0};
-    /// The request timeout; 0: the node's `request_timeout`.
-    std::chrono::milliseconds timeout{0};
-    std::size_t pending_max = 100'000;  ///< The maximum number of requests without an outcome.
   };
-  struct request_options {
-    std::string_view key{};  ///< With consistent hashing, equal keys go to the same node.
-    /// A shorter timeout for this request, or 0 for the router's timeout.
-    std::chrono::milliseconds timeout{0};
-  };
+  /// The maximum number of requests without an outcome.
+  static constexpr std::size_t pending_max = 100'000;
+
   using outcome_callback = service_client::outcome_callback;
   using fill_function = call_dispatcher::fill_request;
 
@@ -82,10 +67,11 @@ class router : public std::enable_shared_from_this<router> {
 
   /// Submits one request. `fill` sets the type and body of the request. The outcome callback runs
   /// before this function returns only if the router is overloaded.
+  /// @param timeout the request's timeout if it is shorter than the node's `request_timeout`. 0
+  ///   selects the latter.
   /// @returns the id that the outcome callback will receive.
-  request_sequence submit(const fill_function& fill, const request_options& request,
+  request_sequence submit(const fill_function& fill, std::chrono::milliseconds timeout = {},
                           std::size_t words_hint = 64);
-  request_sequence submit(const fill_function& fill) { return submit(fill, request_options{}); }
 
   /// Returns the id that the next request will get.
   request_sequence next_id() const { return next_id_; }

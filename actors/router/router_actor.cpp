@@ -52,7 +52,7 @@ class router_actor final : public node_actor {
           to.setCaller(body.getCaller());
           to.getBody().set(body.getBody());
         },
-        {.key = {}, .timeout = timeout}, words_hint);
+        timeout, words_hint);
   }
 
   void on_outcome(request_sequence id, const outcome& o) {

@@ -13,11 +13,10 @@ constexpr std::uint64_t health_check_window = 16;
 }  // namespace
 
 target_monitor::target_monitor(client_channel channel, std::string service, target_table& targets,
-                               const health_options& rules, callbacks notify)
+                               callbacks notify)
     : channel_(std::move(channel)),
       service_(std::move(service)),
       targets_(targets),
-      rules_(rules),
       notify_(std::move(notify)),
       ejections_(channel_.node().metrics->make_counter(
           "understudy_router_ejections_total", "Nodes ejected after consecutive failed requests",
@@ -51,7 +50,7 @@ void target_monitor::on_session_opened(message::SessionOpened::Reader reply, nod
   peer.draining = false;
   peer.health.on_check_reply(channel_.now());
   // Checks that a target missed before its first session do not cause a slow start.
-  if (!std::exchange(peer.ever_connected, true)) peer.health = target_health{rules_};
+  if (!std::exchange(peer.ever_connected, true)) peer.health = {};
   log(peer, "target_up");
   notify_.on_target_up();
 }

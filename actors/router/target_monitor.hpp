@@ -33,15 +33,15 @@ class target_monitor {
     std::function<void(std::size_t index)> on_target_down;
   };
 
-  /// `targets` and `rules` must outlive the monitor. `service` labels log lines and metrics.
+  /// `targets` must outlive the monitor. `service` labels log lines and metrics.
   target_monitor(client_channel channel, std::string service, target_table& targets,
-                 const health_options& rules, callbacks notify);
+                 callbacks notify);
 
   /// Makes `nodes` the targets, and reports the removed targets as down.
   void set_nodes(const std::vector<peer>& nodes);
 
   /// Sends a health check to each target, or requests a session from a target that has no session.
-  /// The caller calls this function once per `health_options::check_interval`.
+  /// The caller calls this function at a fixed interval.
   void check_all();
 
   void on_session_opened(message::SessionOpened::Reader reply, node_id from);
@@ -69,7 +69,6 @@ class target_monitor {
   client_channel channel_;
   std::string service_;
   target_table& targets_;
-  const health_options& rules_;
   callbacks notify_;
   metrics::counter ejections_;
 };

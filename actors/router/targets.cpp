@@ -4,9 +4,7 @@
 
 namespace understudy {
 
-target_table::target_table(const std::vector<peer>& nodes, const balancing_options& balancing,
-                           const health_options& health)
-    : health_options_(health), balancing_(balancing) {
+target_table::target_table(const std::vector<peer>& nodes) {
   (void)set_nodes(nodes);
 }
 
@@ -21,27 +19,19 @@ std::vector<std::size_t> target_table::set_nodes(const std::vector<peer>& nodes)
       t.session = {};
       t.session_nonce = 0;
       t.ever_connected = false;
-      t.health = target_health{health_options_};
+      t.health = {};
       removed.push_back(i);
     }
   }
-  bool has_new_node = false;
-  for (const auto& each : nodes) {
-    if (find(each.id)) continue;
-    add(each);
-    has_new_node = true;
-  }
-  if (!has_new_node) return removed;
-  std::vector<std::string> names;
-  for (const auto& t : targets_) names.push_back(t.name);
-  ring_ = hash_ring{names};
+  for (const auto& each : nodes)
+    if (!find(each.id)) add(each);
   return removed;
 }
 
 void target_table::add(const peer& node) {
   target added{.node = node.id,
                .name = node.name,
-               .health = target_health{health_options_},
+               .health = {},
                .session = {},
                .next_sequence = {1},
                .in_flight = {},
@@ -74,8 +64,7 @@ void target_table::collect_candidates(time_point now, const exclusion_filter& is
                                       bool healthy_only, bool draining) {
   for (std::size_t i = 0; i < targets_.size(); ++i) {
     const auto& t = targets_[i];
-    if (t.session.is_none() || t.in_flight.size() >= balancing_.in_flight_max ||
-        t.is_draining() != draining)
+    if (t.session.is_none() || t.in_flight.size() >= in_flight_max || t.is_draining() != draining)
       continue;
     if (healthy_only && !is_healthy(t, now)) continue;
     if (is_excluded && is_excluded(i)) continue;
@@ -83,15 +72,13 @@ void target_table::collect_candidates(time_point now, const exclusion_filter& is
   }
 }
 
-std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_point now,
-                                                random_source& random,
+std::optional<std::size_t> target_table::choose(time_point now, random_source& random,
                                                 const exclusion_filter& is_excluded,
                                                 tier lowest_tier) {
   // The panic threshold counts failed nodes but not draining nodes, which leave on purpose.
   const auto active_count = static_cast<std::size_t>(std::ranges::count_if(
       targets_, [](const target& t) { return t.ever_connected && !t.is_draining(); }));
-  const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count,
-                                                              health_options_.panic_threshold);
+  const bool panic = lowest_tier == tier::any && should_panic(healthy_count(now), active_count);
   candidates_.clear();
   if (!panic) collect_candidates(now, is_excluded, true, false);
   if (lowest_tier == tier::any && candidates_.empty())
@@ -99,20 +86,8 @@ std::optional<std::size_t> target_table::choose(std::uint64_t affinity, time_poi
   if (lowest_tier == tier::any && candidates_.empty())
     collect_candidates(now, is_excluded, false, true);
   if (candidates_.empty()) return std::nullopt;
-  return candidates_[pick(affinity, random)].target;
-}
-
-std::size_t target_table::pick(std::uint64_t affinity, random_source& random) {
-  if (candidates_.size() == 1) return 0;
-  switch (balancing_.strategy) {
-    case balancing_strategy::round_robin: return choose_round_robin(candidates_, credit_);
-    case balancing_strategy::least_in_flight:
-      return choose_least_in_flight(candidates_, ++rotation_);
-    case balancing_strategy::two_choices: return choose_power_of_two(candidates_, random.next());
-    case balancing_strategy::consistent_hash:
-      return ring_.choose(candidates_, affinity, balancing_.load_factor);
-  }
-  return 0;
+  if (candidates_.size() == 1) return candidates_.front().target;
+  return candidates_[choose_power_of_two(candidates_, random.next())].target;
 }
 
 bool target_table::record_failure(std::size_t index, time_point now) {
@@ -124,7 +99,7 @@ bool target_table::record_failure(std::size_t index, time_point now) {
     known += other.ever_connected ? 1u : 0u;
     ejected += other.health.is_ejected(now) ? 1u : 0u;
   }
-  if (!can_eject(ejected, known, health_options_.ejection_ratio_max)) return false;
+  if (!can_eject(ejected, known)) return false;
   t.health.eject(now);
   return true;
 }

@@ -17,7 +17,7 @@
 /// A target keeps its index when nodes join or leave. The entry of a removed node stays in the
 /// table, without a session, until a new node reuses the entry.
 
-#include "actors/router/hash_ring.hpp"
+#include "actors/router/balancing.hpp"
 #include "actors/router/health.hpp"
 #include "messages/ids.hpp"
 #include "runtime/cluster/cluster_view.hpp"
@@ -61,21 +61,14 @@ struct target {
   }
 };
 
-struct balancing_options {
-  balancing_strategy strategy = balancing_strategy::two_choices;
-  /// With consistent hashing, the router skips a node whose in-flight requests would exceed this
-  /// multiple of the average (see hash_ring.hpp). 0 disables the bound.
-  double load_factor = 1.25;
-  /// The maximum number of in-flight requests per target. A target at the limit is not chosen.
-  std::size_t in_flight_max = 10'000;
-};
-
 class target_table {
  public:
   using exclusion_filter = std::function<bool(std::size_t target)>;
 
-  target_table(const std::vector<peer>& nodes, const balancing_options& balancing,
-               const health_options& health);
+  /// The maximum number of in-flight requests per target. A target at the limit is not chosen.
+  static constexpr std::size_t in_flight_max = 10'000;
+
+  explicit target_table(const std::vector<peer>& nodes);
   target_table(const target_table&) = delete;
 
   /// Makes `nodes` the targets. Returns the indexes of the targets that this call has removed.
@@ -87,10 +80,10 @@ class target_table {
 
   enum class tier : unsigned char { healthy, any };
 
-  /// Returns the index of the target for a request, or nullopt if no target is eligible. `affinity`
-  /// is the request's position on the hash ring. With `tier::healthy`, only healthy targets are
+  /// Returns the index of the target for a request, or nullopt if no target is eligible.
+  /// With `tier::healthy`, only healthy targets are
   /// eligible.
-  std::optional<std::size_t> choose(std::uint64_t affinity, time_point now, random_source& random,
+  std::optional<std::size_t> choose(time_point now, random_source& random,
                                     const exclusion_filter& is_excluded = {},
                                     tier lowest_tier = tier::any);
 
@@ -105,15 +98,9 @@ class target_table {
   bool is_healthy(const target& t, time_point now) const;
   void collect_candidates(time_point now, const exclusion_filter& is_excluded, bool healthy_only,
                           bool draining);
-  std::size_t pick(std::uint64_t affinity, random_source& random);
 
-  health_options health_options_;
-  balancing_options balancing_;
   std::vector<target> targets_;
   std::vector<target_load> candidates_;  ///< A buffer that choose() reuses.
-  hash_ring ring_{std::vector<std::string>{}};
-  std::vector<double> credit_;
-  std::size_t rotation_ = 0;
 };
 
 }  // namespace understudy

@@ -49,13 +49,6 @@ TEST(Call, IsHedgedThenRetriedIfIdempotent) {
   EXPECT_EQ(next_step(c, call_start + 200ms, times), call_step::retry);
 }
 
-TEST(Call, IsNotHedgedWhenHedgingIsDisabled) {
-  auto off = times;
-  off.hedge_delay = 0ms;
-  EXPECT_EQ(next_step(sent_to(0, true), call_start + 100ms, off), call_step::wait);
-  EXPECT_EQ(next_step_at(sent_to(0, true), call_start, off), call_start + 200ms);
-}
-
 TEST(Call, WaitsForTheNewestAttemptBeforeTheNextRetry) {
   auto c = sent_to(0, true);
   c.hedged = true;

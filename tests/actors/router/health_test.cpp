@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace understudy {
 namespace {
 
@@ -14,13 +16,11 @@ using namespace std::chrono_literals;
 constexpr time_point start{1h};
 
 TEST(Health, IsDownAfterMissedChecks) {
-  const health_options rules{.missed_checks_max = 2};
-  target_health health{rules};
-  EXPECT_FALSE(health.on_check_sent());
-  EXPECT_FALSE(health.on_check_sent());
+  target_health health;
+  for (int i = 0; i < 3; ++i) EXPECT_FALSE(health.on_check_sent());
   EXPECT_FALSE(health.is_down());
   EXPECT_TRUE(health.on_check_sent())
-      << "the first two checks are unanswered when the third is due";
+      << "the first three checks are unanswered when the fourth is due";
   EXPECT_TRUE(health.is_down());
   EXPECT_FALSE(health.on_check_sent()) << "the target was already down";
   health.on_check_reply(start);
@@ -28,8 +28,7 @@ TEST(Health, IsDownAfterMissedChecks) {
 }
 
 TEST(Health, SuspectedTargetIsDownUntilCheckSucceeds) {
-  const health_options rules;
-  target_health health{rules};
+  target_health health;
   EXPECT_TRUE(health.suspect());
   EXPECT_FALSE(health.suspect());
   EXPECT_TRUE(health.is_down());
@@ -38,21 +37,18 @@ TEST(Health, SuspectedTargetIsDownUntilCheckSucceeds) {
 }
 
 TEST(Health, CountsOnlyConsecutiveFailures) {
-  const health_options rules{.failures_max = 3};
-  target_health health{rules};
-  EXPECT_FALSE(health.record_failure());
-  EXPECT_FALSE(health.record_failure());
+  target_health health;
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(health.record_failure());
   health.record_success();
-  EXPECT_FALSE(health.record_failure());
-  EXPECT_FALSE(health.record_failure());
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(health.record_failure());
   EXPECT_TRUE(health.record_failure());
 }
 
 TEST(Health, EjectionTimeGrowsUpToMaximum) {
-  const health_options rules{.ejection_time_base = 1s, .ejection_time_max = 3s};
-  target_health health{rules};
+  target_health health;
   auto now = start;
-  for (auto expected : {1s, 2s, 3s, 3s}) {
+  for (auto uncapped = 1s; uncapped < 33s; ++uncapped) {
+    const auto expected = std::min(uncapped, 30s);
     health.eject(now);
     EXPECT_TRUE(health.is_ejected(now + expected - 1ms));
     EXPECT_FALSE(health.is_ejected(now + expected));
@@ -61,42 +57,40 @@ TEST(Health, EjectionTimeGrowsUpToMaximum) {
 }
 
 TEST(Health, EjectionTimeDecaysWhileInService) {
-  const health_options rules{.ejection_time_base = 1s, .ejection_time_max = 3s};
-  target_health health{rules};
+  target_health health;
   health.eject(start);
   health.eject(start + 1s);  // The target is ejected until start + 3 s.
-  health.eject(start + 12s);
-  EXPECT_FALSE(health.is_ejected(start + 13s));
+  health.eject(start + 64s);
+  EXPECT_FALSE(health.is_ejected(start + 65s));
 }
 
 TEST(Ejection, RespectsMaximumShareAndSparesLastTarget) {
-  EXPECT_FALSE(can_eject(0, 1, 1));
-  EXPECT_FALSE(can_eject(0, 0, 1));
-  EXPECT_TRUE(can_eject(0, 2, 0.1)) << "one ejection is allowed regardless of the share";
-  EXPECT_FALSE(can_eject(1, 2, 1));
-  EXPECT_TRUE(can_eject(0, 3, 0.5));
-  EXPECT_FALSE(can_eject(1, 3, 0.5));
-  EXPECT_TRUE(can_eject(4, 10, 0.5));
-  EXPECT_FALSE(can_eject(5, 10, 0.5));
+  EXPECT_FALSE(can_eject(0, 1));
+  EXPECT_FALSE(can_eject(0, 0));
+  EXPECT_TRUE(can_eject(0, 2));
+  EXPECT_FALSE(can_eject(1, 2));
+  EXPECT_TRUE(can_eject(0, 3));
+  EXPECT_FALSE(can_eject(1, 3));
+  EXPECT_TRUE(can_eject(4, 10));
+  EXPECT_FALSE(can_eject(5, 10));
 }
 
 TEST(Panic, StartsWhenTooFewTargetsAreHealthy) {
-  EXPECT_TRUE(should_panic(0, 3, 0.3));
-  EXPECT_FALSE(should_panic(1, 3, 0.3));
-  EXPECT_TRUE(should_panic(2, 10, 0.3));
-  EXPECT_FALSE(should_panic(3, 10, 0.3));
+  EXPECT_TRUE(should_panic(0, 3));
+  EXPECT_FALSE(should_panic(1, 3));
+  EXPECT_TRUE(should_panic(2, 10));
+  EXPECT_FALSE(should_panic(3, 10));
 }
 
 TEST(SlowStart, RampsWeightUpLinearly) {
-  EXPECT_DOUBLE_EQ(slow_start_weight(0ms, 1s), 0.1);
-  EXPECT_DOUBLE_EQ(slow_start_weight(500ms, 1s), 0.5);
-  EXPECT_DOUBLE_EQ(slow_start_weight(1s, 1s), 1);
-  EXPECT_DOUBLE_EQ(slow_start_weight(0ms, 0s), 1);
+  EXPECT_DOUBLE_EQ(slow_start_weight(0ms), 0.1);
+  EXPECT_DOUBLE_EQ(slow_start_weight(500ms), 0.5);
+  EXPECT_DOUBLE_EQ(slow_start_weight(1s), 1);
+  EXPECT_DOUBLE_EQ(slow_start_weight(2s), 1);
 }
 
 TEST(SlowStart, AppliesAfterRecoveryAndEjectionButNotAtStart) {
-  const health_options rules{.ejection_time_base = 1s, .slow_start = 1s};
-  target_health health{rules};
+  target_health health;
   health.on_check_reply(start);
   EXPECT_DOUBLE_EQ(health.weight(start), 1);
   health.suspect();
@@ -107,30 +101,32 @@ TEST(SlowStart, AppliesAfterRecoveryAndEjectionButNotAtStart) {
   EXPECT_DOUBLE_EQ(health.weight(start + 7s), 1);
 }
 
-TEST(RetryBudget, AllowsFixedRatioOfRequests) {
-  retry_budget budget{{.ratio = 0.25, .per_second_min = 0, .tokens_max = 10}, start};
-  EXPECT_FALSE(budget.try_withdraw(start));
-  for (int i = 0; i < 8; ++i) budget.deposit();
-  EXPECT_TRUE(budget.try_withdraw(start));
-  EXPECT_TRUE(budget.try_withdraw(start));
-  EXPECT_FALSE(budget.try_withdraw(start));
+/// Withdraws all tokens that `budget` has at the time `now`, and returns their number.
+int withdraw_all(retry_budget& budget, time_point now) {
+  int count = 0;
+  while (budget.try_withdraw(now)) ++count;
+  return count;
 }
 
-TEST(RetryBudget, AllowsMinimumRateWithoutRequests) {
-  retry_budget budget{{.ratio = 0, .per_second_min = 2, .tokens_max = 10}, start};
-  EXPECT_TRUE(budget.try_withdraw(start));
-  EXPECT_TRUE(budget.try_withdraw(start));
-  EXPECT_FALSE(budget.try_withdraw(start));
-  EXPECT_TRUE(budget.try_withdraw(start + 500ms));
-  EXPECT_FALSE(budget.try_withdraw(start + 900ms));
+TEST(RetryBudget, AllowsOneRetryForFiveRequests) {
+  retry_budget budget{start};
+  (void)withdraw_all(budget, start);
+  for (int i = 0; i < 14; ++i) budget.deposit();
+  EXPECT_EQ(withdraw_all(budget, start), 2);
+}
+
+TEST(RetryBudget, AllowsTenRetriesPerSecondWithoutRequests) {
+  retry_budget budget{start};
+  EXPECT_EQ(withdraw_all(budget, start), 10);
+  EXPECT_EQ(withdraw_all(budget, start + 550ms), 5);
 }
 
 TEST(RetryBudget, CapsSavingsAndDebtAtMaximumTokens) {
-  retry_budget budget{{.ratio = 1, .per_second_min = 0, .tokens_max = 3}, start};
-  for (int i = 0; i < 100; ++i) budget.deposit();
-  EXPECT_DOUBLE_EQ(budget.tokens(start), 3);
-  for (int i = 0; i < 100; ++i) budget.force_withdraw(start);
-  EXPECT_DOUBLE_EQ(budget.tokens(start), -3);
+  retry_budget budget{start};
+  for (int i = 0; i < 1000; ++i) budget.deposit();
+  EXPECT_DOUBLE_EQ(budget.tokens(start), retry_budget::tokens_max);
+  for (int i = 0; i < 1000; ++i) budget.force_withdraw(start);
+  EXPECT_DOUBLE_EQ(budget.tokens(start), -retry_budget::tokens_max);
   EXPECT_FALSE(budget.try_withdraw(start));
 }
 
@@ -143,7 +139,7 @@ TEST(Latencies, HaveNoEstimateBeforeEnoughSamples) {
 }
 
 TEST(Latencies, EstimateThe95thPercentile) {
-  latency_window window{0.95};
+  latency_window window;
   for (int i = 0; i < 256; ++i) window.add(std::chrono::milliseconds{i < 12 ? 1000 : 1 + i % 4});
   EXPECT_EQ(window.estimate(), 4ms) << "12 of 256 samples are slower, which is less than 5 %";
   for (int i = 0; i < 256; ++i) window.add(7ms);
@@ -152,12 +148,12 @@ TEST(Latencies, EstimateThe95thPercentile) {
 
 TEST(Hedging, DelayIsLatencyEstimateWithinBounds) {
   latency_window window;
-  EXPECT_EQ(hedge_delay(window, {}, 200ms), 100ms) << "there is no latency estimate yet";
+  EXPECT_EQ(hedge_delay(window, 200ms), 100ms) << "there is no latency estimate yet";
   for (int i = 0; i < 64; ++i) window.add(10us);
-  EXPECT_EQ(hedge_delay(window, {.delay_min = 2ms}, 200ms), 2ms);
+  EXPECT_EQ(hedge_delay(window, 200ms), 2ms);
   for (int i = 0; i < 256; ++i) window.add(30ms);
-  EXPECT_EQ(hedge_delay(window, {.delay_min = 2ms}, 200ms), 30ms);
-  EXPECT_EQ(hedge_delay(window, {.delay_min = 2ms}, 40ms), 20ms);
+  EXPECT_EQ(hedge_delay(window, 200ms), 30ms);
+  EXPECT_EQ(hedge_delay(window, 40ms), 20ms);
 }
 
 }  // namespace

@@ -14,11 +14,9 @@ using namespace std::chrono_literals;
 
 class routed_client final : public node_actor {
  public:
-  routed_client(caf::actor_config& config, node_ptr node, router::options options,
-                std::shared_ptr<routed_load> load,
+  routed_client(caf::actor_config& config, node_ptr node, std::shared_ptr<routed_load> load,
                 std::shared_ptr<std::shared_ptr<router>> shared_router)
       : node_actor(config, std::move(node)),
-        options_(std::move(options)),
         load_(std::move(load)),
         shared_router_(std::move(shared_router)) {}
 
@@ -31,7 +29,8 @@ class routed_client final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("client"));
-    router_ = router::make(shared_node(), handle(), key(), options_,
+    const router::options options{"echo", idempotent_types(echo_service("", nullptr))};
+    router_ = router::make(shared_node(), handle(), key(), options,
                            [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
     *shared_router_ = router_;
@@ -66,8 +65,7 @@ class routed_client final : public node_actor {
         request.getBody().initAs<Echo>().setNumber(number);
       }
     };
-    const auto key = std::to_string(number % 64);
-    const auto id = router_->submit(fill, {.key = key});
+    const auto id = router_->submit(fill);
     if (id.value != number + 1)
       throw std::logic_error{"the router assigned an unexpected sequence number"};
   }
@@ -87,7 +85,6 @@ class routed_client final : public node_actor {
     r.node = echoed.getNode().cStr();
   }
 
-  router::options options_;
   std::shared_ptr<routed_load> load_;
   std::shared_ptr<std::shared_ptr<router>> shared_router_;
   std::shared_ptr<router> router_;
@@ -100,17 +97,14 @@ const std::vector<std::string>& routed_cluster::backends() {
   return names;
 }
 
-routed_cluster::routed_cluster(std::uint64_t seed, router::options options)
-    : options_(std::move(options)),
-      sim_(
+routed_cluster::routed_cluster(std::uint64_t seed)
+    : sim_(
           {.nodes = {"a", "b", "c", "client"},
            .seed = seed,
            .auto_start = false,
            .restart_delay = 200ms},
           [this](caf::actor_system& system, const node_ptr& node) { return start(system, node); }) {
   load_->now = [this] { return sim_.now(); };
-  for (const auto& name : backends()) options_.targets.push_back({node_id_of(name), name});
-  options_.idempotent_types = idempotent_types(echo_service("", nullptr));
   for (const auto& name : sim_.nodes()) sim_.node(name).start();
 }
 
@@ -121,12 +115,11 @@ caf::actor routed_cluster::start(caf::actor_system& system, const node_ptr& node
                              return spawn_heartbeat_monitor(child_system, node, nullptr);
                            }});
   if (node->name == "client")
-    spec.children.push_back({.name = "client",
-                             .start = [node, options = options_, load = load_,
-                                       shared_router = router_](auto& child_system) {
-                               return child_system.template spawn<routed_client>(
-                                   node, options, load, shared_router);
-                             }});
+    spec.children.push_back(
+        {.name = "client",
+         .start = [node, load = load_, shared_router = router_](auto& child_system) {
+           return child_system.template spawn<routed_client>(node, load, shared_router);
+         }});
   else
     spec.children.push_back(
         {.name = "worker", .start = [node, count = executions_](auto& child_system) {

@@ -37,7 +37,7 @@ struct routed_load {
 
 class routed_cluster {
  public:
-  explicit routed_cluster(std::uint64_t seed, router::options options = {.service = "echo"});
+  explicit routed_cluster(std::uint64_t seed);
 
   simulation& sim() { return sim_; }
   routed_load& load() { return *load_; }
@@ -62,7 +62,6 @@ class routed_cluster {
   std::shared_ptr<executions> executions_ = std::make_shared<executions>();
   std::shared_ptr<routed_load> load_ = std::make_shared<routed_load>();
   std::shared_ptr<std::shared_ptr<router>> router_ = std::make_shared<std::shared_ptr<router>>();
-  router::options options_;
   simulation sim_;
 };
 

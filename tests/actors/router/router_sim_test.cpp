@@ -14,16 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::string name_of_strategy(balancing_strategy strategy) {
-  switch (strategy) {
-    case balancing_strategy::round_robin: return "round-robin";
-    case balancing_strategy::least_in_flight: return "least-in-flight";
-    case balancing_strategy::two_choices: return "two-choices";
-    case balancing_strategy::consistent_hash: return "consistent-hash";
-  }
-  return "unknown";
-}
-
 class RouterOverThreeNodes : public testing::Test {
  protected:
   routed_cluster cluster{test_seed()};
@@ -157,34 +147,6 @@ TEST_F(RouterOverThreeNodes, KeepsTargetsHealthyAfterLocalPause) {
   sim.run_for(200ms);
   EXPECT_EQ(cluster.client()->healthy_count(), 3u);
   expect_answers(false);
-}
-
-TEST(RouterStrategies, AllStrategiesSucceedAndSpreadLoad) {
-  for (auto strategy : {balancing_strategy::round_robin, balancing_strategy::least_in_flight,
-                        balancing_strategy::two_choices, balancing_strategy::consistent_hash}) {
-    routed_cluster cluster{test_seed(), {.service = "echo", .balancing = {.strategy = strategy}}};
-    cluster.sim().run_for(2s);
-    cluster.finish();
-    EXPECT_TRUE(cluster.failed(true).empty()) << name_of_strategy(strategy);
-    for (const auto& name : routed_cluster::backends())
-      EXPECT_GT(cluster.answered_by(100ms)[name], 100) << name_of_strategy(strategy) << " " << name;
-  }
-}
-
-TEST(RouterStrategies, ConsistentHashingKeepsKeyOnOneNode) {
-  routed_cluster cluster{
-      test_seed(),
-      {.service = "echo",
-       .balancing = {.strategy = balancing_strategy::consistent_hash, .load_factor = 0},
-       .hedging = {.enabled = false}}};
-  cluster.sim().run_for(2s);
-  cluster.finish();
-  std::map<std::uint64_t, std::string> node_by_key;
-  for (const auto& r : cluster.load().requests) {
-    if (r.submitted < 100ms) continue;
-    auto [entry, added] = node_by_key.emplace(r.number % 64, r.node);
-    EXPECT_EQ(entry->second, r.node) << "key " << r.number % 64;
-  }
 }
 
 // Both clients number their requests from 1, so the actor must tell the requests apart.

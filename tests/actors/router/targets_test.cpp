@@ -24,8 +24,7 @@ class deterministic_random final : public random_source {
 
 class Targets : public testing::Test {
  protected:
-  health_options health{.failures_max = 2};
-  target_table table{{{{1}, "a"}, {{2}, "b"}, {{3}, "c"}}, {}, health};
+  target_table table{{{{1}, "a"}, {{2}, "b"}, {{3}, "c"}}};
   deterministic_random random;
 
   Targets() {
@@ -39,7 +38,7 @@ class Targets : public testing::Test {
                                tier least = tier::any) {
     std::set<std::size_t> all;
     for (int i = 0; i < 50; ++i)
-      if (auto at = table.choose(0, targets_start, random, excluded, least)) all.insert(*at);
+      if (auto at = table.choose(targets_start, random, excluded, least)) all.insert(*at);
     return all;
   }
   using set = std::set<std::size_t>;
@@ -78,11 +77,12 @@ TEST_F(Targets, KeepTheirIndexesWhenNodesLeaveAndJoin) {
 }
 
 TEST_F(Targets, AreEjectedAfterConsecutiveFailuresUpToLimit) {
-  EXPECT_FALSE(table.record_failure(0, targets_start));
+  for (unsigned i = 1; i < target_health::failures_max; ++i)
+    EXPECT_FALSE(table.record_failure(0, targets_start));
   EXPECT_TRUE(table.record_failure(0, targets_start));
   EXPECT_EQ(chosen(), (set{1, 2}));
-  EXPECT_FALSE(table.record_failure(1, targets_start));
-  EXPECT_FALSE(table.record_failure(1, targets_start)) << "two of three would be more than half";
+  for (unsigned i = 0; i < target_health::failures_max; ++i)
+    EXPECT_FALSE(table.record_failure(1, targets_start)) << "two of three would be more than half";
   EXPECT_EQ(chosen(), (set{1, 2}));
 }
 

@@ -40,9 +40,7 @@ class load_actor final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     register_as(actor_key_of("load"));
-    router::options settings{.service = "echo"};
-    for (const auto& name : names) settings.targets.push_back({node_id_of(name), name});
-    settings.idempotent_types = idempotent_types(echo_service("", nullptr));
+    const router::options settings{"echo", idempotent_types(echo_service("", nullptr))};
     router_ = router::make(shared_node(), handle(), key(), settings,
                            [this](request_sequence id, const outcome& o) { on_outcome(id, o); });
     router_->watch_nodes();
@@ -78,7 +76,7 @@ class load_actor final : public node_actor {
           else
             request.getBody().initAs<Echo>().setNumber(number);
         },
-        {.timeout = plan_.timeout});
+        plan_.timeout);
     open_.emplace(id, sent{now(), charge});
     after(plan_.interval, [this] { next(); });
   }

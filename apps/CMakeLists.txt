@@ -1,3 +1,3 @@
-foreach(folder cli auction balance counter guard kv lab tags)
+foreach(folder cli auction balance counter guard kv lab tags throttle)
   add_subdirectory(${folder})
 endforeach()

@@ -39,8 +39,21 @@ entities::located_receiver locate_receiver(const node_context& node,
                                            const detail::call_address& to) {
   if (!node.entity_host) throw rejected{"the node runs no program with entities or plain actors"};
   const auto found = node.entity_host->locate(to.receiver_class);
-  if (found.service != nullptr) detail::check_entity_key(to.key);
+  const auto& info = *found.info;
+  if (found.service != nullptr)
+    detail::check_entity_key(to.key);
+  else if (info.is_singleton && !to.key.empty())
+    throw rejected{detail::singleton_address_error(info.name, info.class_id)};
+  else if (!info.is_singleton && to.key.empty())
+    throw rejected{info.name + " runs on each node: name the node, as in ref<" +
+                   detail::class_name(info.class_id) + ">{\"" + node.name + "\"}"};
   return found;
+}
+
+/// Throws `rejected` if the name in a service_ref belongs to a singleton.
+void check_service_name(const node_context& node, const std::string& name) {
+  if (const auto* found = node.entity_host ? node.entity_host->find_singleton(name) : nullptr)
+    throw rejected{detail::singleton_address_error(name, found->class_id)};
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.
@@ -74,10 +87,14 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 void actor_transport::route(detail::call_request request,
                             std::function<void(call_outcome)> callback) {
   const auto type = request.body ? request.type.getProto().getId() : 0;
-  if (request.to.receiver_class == nullptr)
+  if (request.to.receiver_class == nullptr) {
+    check_service_name(host_.node(), request.to.key);
     return gateways_->submit(request.to.key,
                              {type, request.body, std::move(callback), request.options, type});
+  }
   const auto to = locate_receiver(host_.node(), request.to);
+  if (to.info->is_singleton)
+    return gateways_->submit(to.info->name, {type, request.body, std::move(callback), {}, type});
   if (to.service == nullptr)
     return post_when_running(host_, actor_proxy_key(),
                              call_actor{request.to.key, to.info->name, type, request.body,

@@ -1,7 +1,7 @@
 #pragma once
 /// Carries the calls and watches of an understudy::caller that lives inside an actor. Calls to
-/// entities, services and singletons go to the node's gateways, calls to plain actors go to the
-/// node's actor proxy, and watches go to the node's watch hub. Callbacks run in the host's
+/// entities, services and singletons go to the node's gateways, calls to other plain actors go to
+/// the node's actor proxy, and watches go to the node's watch hub. Callbacks run in the host's
 /// context.
 
 #include "runtime/entity/call_transport.hpp"

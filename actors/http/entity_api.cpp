@@ -280,8 +280,11 @@ std::string describe_services(const node_context& node, const std::vector<servic
         entity_types.push_back(entity_json(receiver));
     const auto config = std::ranges::find(configs, each.name(), &service_config::name);
     const auto pattern = config == configs.end() ? replication_pattern::none : config->replication;
+    const auto* singleton =
+        node.entity_host ? node.entity_host->find_singleton(each.name()) : nullptr;
     described.push_back(fmt::format(
-        R"({{"name":{},"replication":"{}","requests":[{}],"entities":[{}]}})", to_json(each.name()),
+        R"({{"name":{},{}"replication":"{}","requests":[{}],"entities":[{}]}})",
+        to_json(each.name()), singleton ? "\"class\":" + to_json(singleton->class_id) + "," : "",
         traits_of(pattern).name, fmt::join(requests, ","), fmt::join(entity_types, ",")));
   }
   std::vector<std::string> nodes;

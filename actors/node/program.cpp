@@ -17,6 +17,8 @@
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "actors/router/router_actor.hpp"
+#include "actors/singleton/keys.hpp"
+#include "actors/singleton/singleton.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_metrics.hpp"
@@ -78,7 +80,7 @@ child_spec gateway_child(const node_ptr& node, const std::string& name, actor_ke
 }
 
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
-                           const singleton& definition) {
+                           const app_actor& definition) {
   auto settings = default_singleton(definition.name, node->timing);
   for (const auto& each : plan->config->singletons)
     if (each.name == definition.name) settings = each;
@@ -129,17 +131,18 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
                                .drain_timeout = entities::effects_drain_timeout + seconds{1}});
   spec.children.push_back(
       {.name = "backup agent", .start = start_with(backup::spawn_agent, node, plan->config)});
-  for (const auto& singleton : application.singletons)
+  for (const auto& singleton : singletons_of(application))
     spec.children.push_back(singleton_child(node, plan, singleton));
-  for (const auto& singleton : application.singletons)
+  for (const auto& singleton : singletons_of(application))
     spec.children.push_back(
-        gateway_child(node, singleton.name, singleton_key(singleton.name), true, {}));
+        gateway_child(node, singleton.name, singletons::proxy_key(singleton.name), true, {}));
   if (const auto* local = config.find_node(node->name))
     for (const auto& frontend : application.frontends)
       if (auto it = local->frontends.find(frontend.config_key); it != local->frontends.end())
         spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
-    spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
+    if (!actor.is_singleton())
+      spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
   // A simulated node has no address, certificate or file of its own.
   if (node->loop != nullptr && config.has_metadata_group)
     spec.children.push_back(
@@ -171,8 +174,9 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
   if (has_entities || !node->entity_host->tasks().empty())
     children.push_back(
         {.name = "crash reporter", .start = start_with(entities::spawn_crash_reporter, node)});
-  if (std::ranges::any_of(plan->application.actors,
-                          [](const app_actor& each) { return each.receiver.has_value(); }))
+  if (std::ranges::any_of(plan->application.actors, [](const app_actor& each) {
+        return each.receiver && !each.is_singleton();
+      }))
     children.push_back({.name = "actor proxy",
                         .start = start_with(entities::spawn_actor_proxy, node, plan->node_table)});
   if (has_entities)
@@ -198,7 +202,7 @@ cluster_config with_all_groups(cluster_config config, const app& application,
   if (!config.has_metadata_group) return config;
   for (const auto& each : application.services)
     if (!config.find_service(each.name())) config.services.push_back({.name = each.name()});
-  for (const auto& each : application.singletons)
+  for (const auto& each : singletons_of(application))
     if (!config.find_singleton(each.name))
       config.singletons.push_back(default_singleton(each.name, node.timing));
   return config;
@@ -311,9 +315,16 @@ std::size_t rocks_partition_count(const cluster_config& config) {
   return count;
 }
 
+std::vector<app_actor> singletons_of(const app& application) {
+  auto found = application.actors;
+  std::erase_if(found, [](const app_actor& each) { return !each.is_singleton(); });
+  return found;
+}
+
 std::vector<service> callable_services(const app& application) {
   auto services = application.services;
-  for (const auto& singleton : application.singletons) services.push_back(singleton.as_service());
+  for (const auto& singleton : singletons_of(application))
+    services.push_back(describe_singleton(singleton));
   return services;
 }
 

@@ -15,6 +15,9 @@
 
 namespace understudy {
 
+/// Returns the actors of `application` that run on one node.
+std::vector<app_actor> singletons_of(const app& application);
+
 /// Returns the services that clients can call by name: the app's services, followed by the app's
 /// singletons in the form of services.
 std::vector<service> callable_services(const app& application);

@@ -1,8 +1,6 @@
 #pragma once
-/// The actor keys under which each node registers the parts of a singleton. Two more keys are
-/// defined elsewhere. replica_key(name) addresses the actor that supervises this node's active or
-/// standby role. singleton_key(name) addresses the proxy, which forwards client requests to the
-/// instance.
+/// The actor keys under which each node registers the parts of a singleton. In addition,
+/// replica_key(name) addresses the actor that supervises this node's active or standby role.
 
 #include "messages/ids.hpp"
 
@@ -11,6 +9,10 @@
 
 namespace understudy::singletons {
 
+/// Returns the key of the proxy, which forwards the requests of a node's clients to the instance.
+inline actor_key proxy_key(std::string_view name) {
+  return actor_key_of("singleton/" + std::string{name});
+}
 /// Returns the registry key of the manager, the actor that starts and stops the instance of the
 /// singleton `name` on each node.
 inline actor_key manager_key(std::string_view name) {

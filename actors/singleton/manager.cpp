@@ -2,6 +2,7 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
+#include "actors/singleton/instance.hpp"
 #include "actors/singleton/keys.hpp"
 #include "messages/text.hpp"
 
@@ -21,6 +22,20 @@ using execution_state = execution_table::request_state;
 /// can arrive long after its instance has terminated.
 constexpr std::size_t past_instances_max = 8;
 
+constexpr restart_policy instance_restarts{};
+/// How long a node may not run the singleton after the instance has exceeded `instance_restarts`.
+constexpr duration crash_loop_cooldown = std::chrono::seconds{60};
+
+std::string start_reason_name(start_reason reason) {
+  switch (reason) {
+    case start_reason::first: return "first";
+    case start_reason::failover: return "failover";
+    case start_reason::takeover: return "takeover";
+    case start_reason::restart: return "restart";
+  }
+  return "unknown";
+}
+
 request_result not_accepted_result() {
   return {.outcome = message::SingletonOutcome::NOT_ACCEPTED};
 }
@@ -35,12 +50,12 @@ void run_completion(const manager::completion& to, const status& result) {
 
 }  // namespace
 
-manager::manager(caf::actor_config& config, node_ptr node, singleton definition,
+manager::manager(caf::actor_config& config, node_ptr node, app_actor definition,
                  singleton_config settings)
     : node_actor(config, std::move(node)),
       singleton_(std::move(definition)),
       config_(std::move(settings)),
-      restart_window_(singleton_.restarts) {
+      restart_window_(instance_restarts) {
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
 }
 
@@ -95,13 +110,11 @@ void manager::start_instance(start_reason reason, node_id from) {
   current_->instance_id = node().ports.random->next() | 1;
   current_->epoch = activation_->epoch;
   try {
-    instance_ = singleton_.start(
-        system(), {shared_node(), singleton_.name, reason, from, activation_->epoch, lease_});
+    instance_ = spawn_instance(system(), shared_node(), singleton_,
+                               {reason, from, activation_->epoch, lease_});
   } catch (const std::exception& e) {
     return on_instance_crashed(std::string{"the instance failed to start: "} + e.what());
   }
-  if (!instance_)
-    return on_instance_crashed("the instance failed to start: the factory returned no actor");
   on_instance_started(reason, from);
 }
 
@@ -111,13 +124,13 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event,
                           singleton_.name + ": instance started on " + node().name + ", epoch " +
-                              to_string(activation_->epoch) + ": " + to_string(reason) +
+                              to_string(activation_->epoch) + ": " + start_reason_name(reason) +
                               origin_suffix,
                           {{"event", "singleton"}});
   node()
       .metrics
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
-                     {{"singleton", singleton_.name}, {"reason", to_string(reason)}})
+                     {{"singleton", singleton_.name}, {"reason", start_reason_name(reason)}})
       .add();
   announce(true);
   schedule_announcement(current_->instance_id);
@@ -130,6 +143,12 @@ void manager::stop_instance(bool force) {
   after(config_.drain_timeout, [this, instance_id = current_->instance_id] {
     if (instance_ && current_->instance_id == instance_id) stop_instance(true);
   });
+  end_instance_if_drained();
+}
+
+/// Lets a stopping instance end once no request is open, so that no outcome becomes unknown.
+void manager::end_instance_if_drained() {
+  if (stopping_ && deliveries_.empty()) post(instance_, requests_drained{});
 }
 
 void manager::release(bool force, completion callback) {
@@ -172,9 +191,8 @@ void manager::on_instance_stopped() {
 
 void manager::on_instance_crashed(const std::string& reason) {
   if (!restart_window_.record_restart(now())) return report_crash_loop(reason);
-  const auto attempt = streak_.record_failure(singleton_.restarts, started_at_, now());
-  const auto delay =
-      supervision::backoff(singleton_.restarts, attempt, node().ports.random->next());
+  const auto attempt = streak_.record_failure(instance_restarts, started_at_, now());
+  const auto delay = supervision::backoff(instance_restarts, attempt, node().ports.random->next());
   node().ports.log->write(severity::warning, "singleton_crashed",
                           {{"singleton", singleton_.name},
                            {"reason", reason},
@@ -193,8 +211,8 @@ void manager::report_crash_loop(const std::string& reason) {
       post(group_supervisor, active_passive::health_changed{std::move(health_error)});
   };
   report_health("the instance crashes too often: " + reason);
-  restart_window_ = supervision::restart_window{singleton_.restarts};
-  after(singleton_.cooldown, [report_health] { report_health({}); });
+  restart_window_ = supervision::restart_window{instance_restarts};
+  after(crash_loop_cooldown, [report_health] { report_health({}); });
 }
 
 /// Checks the lease at its expiry time. Schedules another check if instance_adapter has extended
@@ -275,6 +293,7 @@ void manager::on_request_completed(const request_completed& completed) {
   const auto& delivered = open.mapped();
   if (delivered.instance->executions.complete(delivered.id, completed.result))
     send_reply(*delivered.instance, delivered.id, delivered.reply_to, completed.result);
+  end_instance_if_drained();
 }
 
 /// Completes the open requests of an instance that is down. An unread request is reported as not
@@ -320,7 +339,7 @@ void manager::send_reply(const instance_record& record, const request_id& id,
 void manager::announce(bool live) {
   const auto& record = live ? *current_ : *past_.front();
   const auto f = make_frame<message::SingletonLocation>(
-      {0, {node().id, key()}, singleton_key(singleton_.name), record.epoch},
+      {0, {node().id, key()}, proxy_key(singleton_.name), record.epoch},
       [&](message::SingletonLocation::Builder location) {
         location.setInstance(record.instance_id);
         location.setLive(live);

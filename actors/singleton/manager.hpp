@@ -24,11 +24,15 @@
 /// restarts, the manager reports this node as unhealthy, which causes a failover.
 
 #include <understudy/actor.hpp>
-#include <understudy/singleton.hpp>
+#include <understudy/plain_actor.hpp>
 
 #include "actors/active_passive/group.hpp"
 #include "actors/singleton/execution_table.hpp"
+#include "actors/singleton/lease.hpp"
+#include "actors/singleton/pending_request.hpp"
+#include "runtime/config/singleton_config.hpp"
 #include "runtime/ports/vip_manager.hpp"
+#include "runtime/supervision/supervision_rules.hpp"
 
 #include <atomic>
 #include <deque>
@@ -48,7 +52,7 @@ class manager final : public node_actor {
     vip_manager::status_callback callback;
   };
 
-  manager(caf::actor_config& config, node_ptr node, singleton definition,
+  manager(caf::actor_config& config, node_ptr node, app_actor definition,
           singleton_config settings);
 
   const char* name() const override { return "singleton manager"; }
@@ -63,7 +67,7 @@ class manager final : public node_actor {
   /// instance first. Reports a failure to `callback` if the lease has already expired.
   void acquire(std::shared_ptr<understudy::singleton_lease> lease, completion callback);
   /// Stops the instance and runs `callback` once the instance is down. If `force` is true, kills
-  /// the instance. Otherwise the instance has `drain_timeout` to stop gracefully.
+  /// the instance. Otherwise the instance has `drain_timeout` to complete its open requests.
   void release(bool force, completion callback);
 
  protected:
@@ -93,6 +97,7 @@ class manager final : public node_actor {
   void on_instance_crashed(const std::string& reason);
   void report_crash_loop(const std::string& reason);
   void stop_instance(bool force);
+  void end_instance_if_drained();
   void on_instance_stopped();
   void watch_lease(std::uint64_t generation);
   void on_lease_expired();
@@ -109,7 +114,7 @@ class manager final : public node_actor {
   bool is_serving() const;
   instance_record_ptr find_instance(std::uint64_t instance_id) const;
 
-  singleton singleton_;
+  app_actor singleton_;
   singleton_config config_;
   caf::actor watcher_;
   vip_manager::event_callback watch_callback_;

@@ -1,12 +1,10 @@
 #include "actors/singleton/pending_request.hpp"
 
-#include <understudy/service.hpp>
-
 #include "runtime/caf/post.hpp"
 
 #include <utility>
 
-namespace understudy {
+namespace understudy::singletons {
 
 struct pending_request::state {
   state(frame request, caf::actor manager_actor, std::uint64_t ticket_number)
@@ -21,7 +19,7 @@ struct pending_request::state {
                       "the instance dropped the request without replying",
                       {}});
   }
-  void notify_manager(singletons::request_result result) {
+  void notify_manager(request_result result) {
     post(manager, request_completed{ticket, std::move(result)});
   }
 
@@ -35,32 +33,20 @@ struct pending_request::state {
 pending_request::pending_request(frame request, caf::actor manager, std::uint64_t ticket)
     : state_(std::make_shared<state>(std::move(request), std::move(manager), ticket)) {}
 
-message::SingletonRequest::Reader pending_request::body() const {
+message::SingletonRequest::Reader pending_request::start() const {
+  auto expected = request_phase::delivered;
+  state_->phase->compare_exchange_strong(expected, request_phase::started);
   return state_->opened.body<message::SingletonRequest>();
-}
-
-std::uint64_t pending_request::type() const {
-  return body().getType();
 }
 
 std::shared_ptr<std::atomic<request_phase>> pending_request::phase() const {
   return state_->phase;
 }
 
-void pending_request::mark_started() const {
-  auto expected = request_phase::delivered;
-  if (state_->phase->compare_exchange_strong(expected, request_phase::started)) return;
-  if (expected == request_phase::withdrawn) throw rejected{"the instance has terminated"};
-}
-
-void pending_request::reject(message::Reason reason, std::string text) const {
-  finish({message::SingletonOutcome::REJECTED, reason, std::move(text), {}});
-}
-
-void pending_request::finish(singletons::request_result result) const {
+void pending_request::finish(request_result result) const {
   const auto previous = state_->phase->exchange(request_phase::completed);
   if (previous == request_phase::delivered || previous == request_phase::started)
     state_->notify_manager(std::move(result));
 }
 
-}  // namespace understudy
+}  // namespace understudy::singletons

@@ -1,27 +1,23 @@
 #pragma once
-/// The handle through which a singleton instance reads a request and replies, immediately or later.
+/// The handle through which a singleton's instance reads a request and reports its result,
+/// immediately or later.
 ///
-/// If the last copy of the handle is destroyed without a reply, the manager (the actor that runs
-/// the instance on the node) is notified. A request that was never read then counts as not
-/// executed. A request that was read has an unknown outcome. If the instance terminates before
-/// reading a request, the request is withdrawn and can no longer be read.
-
-#include <understudy/record.hpp>
+/// If the last copy of the handle is destroyed without a result, the manager (the actor that runs
+/// the instance on the node) is notified. A request that was never started then counts as not
+/// executed. A request that was started has an unknown outcome.
 
 #include "actors/singleton/execution_table.hpp"
 #include "messages/frame.hpp"
 
 #include <caf/actor.hpp>
-#include <capnp/message.h>
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <string>
 
 #include "messages/singleton.capnp.h"
 
-namespace understudy {
+namespace understudy::singletons {
 
 /// The progress of a request that was delivered to a singleton instance.
 enum class request_phase : unsigned char {
@@ -35,58 +31,34 @@ enum class request_phase : unsigned char {
 /// copies refer to the same request, and only the first reply or rejection takes effect.
 class pending_request {
  public:
-  /// Creates an empty handle. Assign a request to the handle before calling any other function.
-  pending_request() = default;
-  /// @internal Wraps the SingletonRequest frame `request`. The result is reported to `manager`, the
+  /// Wraps the SingletonRequest frame `request`. The result is reported to `manager`, the
   ///   actor that runs the singleton's instance. `ticket` is that actor's id for the request.
   pending_request(frame request, caf::actor manager, std::uint64_t ticket);
 
-  /// Returns the Cap'n Proto type id of the request.
-  std::uint64_t type() const;
-  /// Returns the body of the request. The Reader is valid while any copy of this handle exists.
-  /// After this call, the request counts as possibly executed.
-  /// @throws kj::Exception if the body is malformed.
-  /// @throws rejected if the request has been withdrawn.
-  template <class Request>
-  typename Request::Reader read() const {
-    mark_started();
-    return body().getBody().template getAs<Request>();
-  }
-  /// Completes the request with the reply that `fill(Reply::Builder)` writes. Sends nothing if the
-  /// request is already complete.
-  template <class Reply, class Fill>
-  void reply(Fill&& fill) const {
-    capnp::MallocMessageBuilder builder;
-    fill(builder.initRoot<Reply>());
-    finish({.reply = to_bytes(builder)});
-  }
-  /// Rejects the request with `reason` and the explanation `text`. The client then assumes that the
-  /// request had no effect. Does nothing if the request is already complete.
-  void reject(message::Reason reason, std::string text) const;
+  /// Marks the request as possibly executed, and returns it. The Reader is valid while any copy of
+  /// this handle exists.
+  message::SingletonRequest::Reader start() const;
+  /// Reports `result` to the manager. Does nothing if the request is already complete.
+  void finish(request_result result) const;
 
-  /// @internal Returns the request's progress as a shared atomic value. The actor that runs the
+  /// Returns the request's progress as a shared atomic value. The actor that runs the
   ///   singleton's instance tracks the request through this value without keeping a copy of the
   ///   handle.
   std::shared_ptr<std::atomic<request_phase>> phase() const;
 
  private:
-  friend class singleton_instance;
   struct state;
-
-  void mark_started() const;
-  message::SingletonRequest::Reader body() const;
-  void finish(singletons::request_result result) const;
 
   std::shared_ptr<state> state_;
 };
 
-/// @internal The message that reports that a singleton instance has replied to, rejected or dropped
+/// The message that reports that a singleton instance has replied to, rejected or dropped
 ///   a request. The receiver is the manager, the actor that starts and stops the instance.
 struct request_completed {
   /// The id that the actor running the singleton's instance assigned to the request.
   std::uint64_t ticket = 0;
   /// The outcome and the reply.
-  singletons::request_result result;
+  request_result result;
 };
 
-}  // namespace understudy
+}  // namespace understudy::singletons

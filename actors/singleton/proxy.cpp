@@ -1,7 +1,5 @@
 #include "actors/singleton/proxy.hpp"
 
-#include <understudy/singleton.hpp>
-
 #include "actors/replica/forwarded_requests.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
@@ -50,7 +48,7 @@ class proxy final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    register_as(singleton_key(config_.name));
+    register_as(proxy_key(config_.name));
     check_timeouts();
     return serve(requests_.with_session_handlers(
         {on_frame<message::SubmitBatch>(std::bind_front(&proxy::handle_submit_batch, this)),

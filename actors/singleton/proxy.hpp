@@ -3,7 +3,7 @@
 /// forwards the requests to the instance's node, and reports exactly one outcome per request.
 ///
 /// Receives OpenSession, SubmitBatch and WatchLeader from local clients (a service_client whose
-/// target is singleton_key()), and SingletonLocation and SingletonReply from managers, the actors
+/// target is proxy_key()), and SingletonLocation and SingletonReply from managers, the actors
 /// that run the instance on their node. Sends SessionOpened, ReplyBatch and LeaderChanged to
 /// clients, and SingletonRequest to managers.
 ///
@@ -22,7 +22,7 @@
 namespace understudy::singletons {
 
 /// Spawns the proxy of the singleton `settings.name`. The proxy registers itself under
-/// singleton_key().
+/// proxy_key().
 caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, singleton_config settings);
 
 }  // namespace understudy::singletons

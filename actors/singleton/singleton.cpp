@@ -1,4 +1,4 @@
-#include <understudy/singleton.hpp>
+#include "actors/singleton/singleton.hpp"
 
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/instance_adapter.hpp"
@@ -16,7 +16,7 @@ using namespace singletons;
 
 /// The state that the start functions of the manager and the role supervisor share.
 struct singleton_parts {
-  singleton definition;
+  app_actor definition;
   singleton_config config;
   std::shared_ptr<instance_adapter> adapter;  ///< The adapter of the current manager.
 };
@@ -70,7 +70,7 @@ child_spec lifecycle_child(const node_ptr& node, const singleton_parts_ptr& part
 }  // namespace
 
 caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
-                           const singleton& definition, const singleton_config& config) {
+                           const app_actor& definition, const singleton_config& config) {
   auto parts = std::make_shared<singleton_parts>(singleton_parts{definition, config, nullptr});
   parts->config.name = definition.name;
   supervisor_spec spec;
@@ -84,14 +84,15 @@ caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
   return spawn_supervisor(system, node, std::move(spec)).root;
 }
 
-service singleton::as_service() const {
-  service result{name};
-  for (const auto& each : request_registrars) each(result);
-  return result;
-}
-
-actor_key singleton_key(std::string_view name) {
-  return actor_key_of("singleton/" + std::string{name});
+service describe_singleton(const app_actor& definition) {
+  service described{definition.name};
+  for (const auto& each : definition.receiver->handlers)
+    detail::service_access::requests(described).push_back({.id = each.type(),
+                                                           .request = each.request,
+                                                           .reply = each.reply,
+                                                           .run = {},
+                                                           .is_internal = !each.is_public});
+  return described;
 }
 
 }  // namespace understudy

@@ -177,9 +177,8 @@ simulated_cluster::simulated_cluster(cluster_options options, const app_factory&
                         first_service_partitioning(first, options.partitions)) {
   instruments_ = std::move(attached);
   sim_.add_check("messages", [this] { return instruments_->messages.violation(); });
-  targets_.emplace();
-  for (const auto& each : first.services) targets_->emplace(each.name(), actor_key{});
-  for (const auto& each : first.singletons) targets_->emplace(each.name, singleton_key(each.name));
+  service_names_.emplace();
+  for (const auto& each : first.services) service_names_->insert(each.name());
 }
 
 simulated_cluster::simulated_cluster(cluster_options options, node_program program,
@@ -260,18 +259,12 @@ simulated_client& simulated_cluster::client_at(std::string_view node, unsigned c
 simulated_client& simulated_cluster::client_for(std::string_view name, std::string_view node,
                                                 unsigned client_index) {
   if (name == service_) return client_at(node, client_index);
-  auto target = singleton_key(name);
-  if (targets_) {
-    const auto it = targets_->find(name);
-    if (it == targets_->end())
-      throw std::invalid_argument{"the program has no service or singleton named " +
-                                  std::string{name}};
-    target = it->second;
-  }
+  if (service_names_ && !service_names_->contains(name))
+    throw std::invalid_argument{"the program has no service named " + std::string{name}};
   auto& client = clients_[{std::string{node}, client_index, std::string{name}}];
   if (!client)
     client = std::make_unique<simulated_client>(sim_.node(node), std::string{name}, client_index,
-                                                target);
+                                                actor_key{});
   return *client;
 }
 

@@ -48,7 +48,7 @@ config_schema config_language_of(const app& application) {
     language.frontend_keys.push_back(frontend.config_key);
     if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
   }
-  for (const auto& singleton : application.singletons)
+  for (const auto& singleton : singletons_of(application))
     language.singletons.push_back(singleton.name);
   language.tables = application.config_tables;
   language.read_tables = application.read_config;

@@ -27,9 +27,10 @@ struct no_fill {
 };
 
 struct call_address {
-  /// See receiver_info::class_id. Null for a service or a singleton.
+  /// See receiver_info::class_id. Null for a service.
   const char* receiver_class = nullptr;
-  /// The key of an entity, the node of a plain actor, or the name of a service or singleton.
+  /// The key of an entity, the node of a plain actor, or the name of a service. Empty for a
+  /// singleton.
   std::string key = {};
 };
 

@@ -51,12 +51,18 @@ located_receiver entity_host::locate(std::string_view class_id) const {
   const auto name = detail::class_name(class_id);
   throw rejected{"the class " + name +
                  " is not part of the program: register it with service::add<" + name +
-                 ">(), or with on_each_node<" + name + ">() if it is a plain actor"};
+                 ">(), or with on_each_node<" + name + ">() or on_one_node<" + name +
+                 ">() if it is a plain actor"};
 }
 
 const hosted_service* entity_host::find_service(std::string_view name) const {
   const auto found = std::ranges::find(services_, name, &hosted_service::name);
   return found == services_.end() ? nullptr : &*found;
+}
+
+const detail::receiver_info* entity_host::find_singleton(std::string_view name) const {
+  const auto found = std::ranges::find(actors_, name, &detail::receiver_info::name);
+  return found != actors_.end() && found->is_singleton ? &*found : nullptr;
 }
 
 std::uint64_t entity_host::writer_of(const hosted_service& owner, std::uint32_t partition) const {

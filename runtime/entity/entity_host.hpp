@@ -88,6 +88,8 @@ class entity_host {
   located_receiver locate(std::string_view class_id) const;
   /// Returns the service `name`, or null.
   const hosted_service* find_service(std::string_view name) const;
+  /// Returns the singleton `name`, or null.
+  const detail::receiver_info* find_singleton(std::string_view name) const;
   const std::deque<hosted_service>& services() const { return services_; }
 
   /// Returns the id under which this node's replica of `partition` numbers its messages. See

@@ -129,14 +129,6 @@ void read_all_fields(const capnp::DynamicValue::Reader& value) {
   }
 }
 
-/// Cuts the text of a handler's exception, which is cached and sent outside the request's budget.
-std::string shortened(std::string_view text) {
-  std::size_t size = 4096;
-  if (text.size() <= size) return std::string{text};
-  while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 characters whole.
-  return std::string{text.substr(0, size)} + "...";
-}
-
 bool is_well_formed(capnp::StructSchema schema, capnp::AnyPointer::Reader request) {
   try {
     if (!request.isNull()) read_all_fields(request.getAs<capnp::DynamicStruct>(schema));
@@ -153,6 +145,13 @@ void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader 
     throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
 }
 
+std::string cut_rejection_text(std::string_view text) {
+  std::size_t size = 4096;
+  if (text.size() <= size) return std::string{text};
+  while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 characters whole.
+  return std::string{text.substr(0, size)} + "...";
+}
+
 rejection rejection_from_exception() {
   try {
     throw;
@@ -167,9 +166,9 @@ rejection rejection_from_exception() {
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
   } catch (const rejected& e) {
-    return {message::Reason::FAILED, shortened(e.what())};
+    return {message::Reason::FAILED, cut_rejection_text(e.what())};
   } catch (const std::exception& e) {
-    return {message::Reason::INTERNAL_ERROR, shortened(e.what())};
+    return {message::Reason::INTERNAL_ERROR, cut_rejection_text(e.what())};
   } catch (...) {
     return {message::Reason::INTERNAL_ERROR, "the handler threw an exception of an unknown type"};
   }

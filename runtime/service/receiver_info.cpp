@@ -38,6 +38,11 @@ std::string class_name(std::string_view class_id) {
   return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
 }
 
+std::string singleton_address_error(const std::string& name, std::string_view class_id) {
+  return name + " is a singleton: call it through ref<" + class_name(class_id) +
+         ">{}, without a key";
+}
+
 std::string validate_receivers(const std::vector<receiver_info>& receivers) {
   for (const auto& receiver : receivers) {
     if (!is_valid_receiver_name(receiver.name))

@@ -44,6 +44,7 @@ struct receiver_info {
   capnp::StructSchema state = {};  ///< The schema of an entity's state.
   bool public_state = false;
   bool tolerates_repeats = false;
+  bool is_singleton = false;  ///< True for a plain actor that runs on one node of the cluster.
   /// True if the program contains a send() or timer() that involves this entity type.
   bool uses_messages = false;
   unsigned concurrency = 0;  ///< The maximum number of running attempts of an effect on one node.
@@ -57,6 +58,9 @@ struct receiver_info {
 
 /// Returns the readable name of the class with the mangled name `class_id`.
 std::string class_name(std::string_view class_id);
+
+/// Returns the error for a call that addresses the singleton `name` by a node or as a service.
+std::string singleton_address_error(const std::string& name, std::string_view class_id);
 
 /// Checks the names of `receivers` and of their public requests.
 /// @returns a description of the first problem, or an empty string.

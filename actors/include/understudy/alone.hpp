@@ -101,7 +101,7 @@ class alone<T, detail::receiver_kind::actor> {
   understudy::probe<To> probe(const ref<To>& to) {
     return understudy::probe<To>{harness_.probes().at({typeid(To).name(), to.key()})};
   }
-  /// Returns the probe that receives the actor's calls to a service or singleton. Name the reply
+  /// Returns the probe that receives the actor's calls to a service. Name the reply
   /// type when using this probe, as in `expect<Request, Reply>()`.
   understudy::probe<service_ref> probe(const service_ref& to) {
     return understudy::probe<service_ref>{harness_.probes().at({nullptr, to.name})};

@@ -1,7 +1,7 @@
 #pragma once
 /// The definition of a program, and the entry point that runs the program as a cluster node.
 ///
-/// An `app` lists the services, frontends, singletons and actors of a program. A program with a
+/// An `app` lists the services, frontends and actors of a program. A program with a
 /// single service needs only one line:
 ///
 ///   int main(int argc, char** argv) { return understudy::main(argc, argv, counter_service); }
@@ -13,7 +13,6 @@
 #include <understudy/entity.hpp>
 #include <understudy/plain_actor.hpp>
 #include <understudy/service.hpp>
-#include <understudy/singleton.hpp>
 
 #include "actors/node/frontend.hpp"
 
@@ -46,9 +45,7 @@ struct app {
   std::vector<service> services = {};
   /// The protocol frontends. See `<understudy/frontend.hpp>`.
   std::vector<frontend> frontends = {};
-  /// The cluster singletons, each configured by a table `[singleton.NAME]`.
-  std::vector<singleton> singletons = {};
-  /// The actors that run on every node. See `<understudy/plain_actor.hpp>`.
+  /// The actors that run on every node or on one node. See `<understudy/plain_actor.hpp>`.
   std::vector<app_actor> actors = {};
   /// The files that each node serves on its admin address to clients with the role `read`, keyed by
   /// path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters, digits,

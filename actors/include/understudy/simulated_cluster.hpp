@@ -39,6 +39,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -176,8 +177,8 @@ class simulated_cluster : public simulated_membership {
   /// Returns a client of the first service on `node`. Each `client_index` selects a separate
   /// client. The client is created on first use and lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);
-  /// Returns a client of the service or singleton `name` on `node`. See client_at().
-  /// @throws std::invalid_argument if the application has no such service or singleton.
+  /// Returns a client of the service `name` on `node`. See client_at().
+  /// @throws std::invalid_argument if the application has no such service.
   simulated_client& client_for(std::string_view name, std::string_view node,
                                unsigned client_index = 0);
 
@@ -281,10 +282,8 @@ class simulated_cluster : public simulated_membership {
 
   std::shared_ptr<instruments> instruments_;  ///< Null if the cluster runs a `node_program`.
   std::string service_;
-  /// Maps the name of each service and singleton to the key of the actor that receives its
-  /// requests. An empty key stands for the service's replica. The whole map is nullopt if the
-  /// cluster was created from a `node_program` instead of an `app`.
-  std::optional<std::map<std::string, actor_key, std::less<>>> targets_;
+  /// The names of the services, or nullopt if the cluster runs a `node_program`.
+  std::optional<std::set<std::string, std::less<>>> service_names_;
   partitioning partitions_;
   std::vector<std::string> groups_;  ///< The group names, by partition index.
   std::vector<std::string> spares_;
@@ -297,7 +296,7 @@ class simulated_cluster : public simulated_membership {
   replication_pattern replication_;
   std::map<std::string, unsigned> priorities_;
   /// The simulated clients. The key is the node name, the client index on that node, and the name
-  /// of the service or singleton that the client calls (empty for the first service).
+  /// of the service that the client calls (empty for the first service).
   std::map<std::tuple<std::string, unsigned, std::string>, std::unique_ptr<simulated_client>>
       clients_;
 };

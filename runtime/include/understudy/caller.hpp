@@ -1,5 +1,5 @@
 #pragma once
-/// Typed calls and watches. The same functions work in a plain actor, in a singleton, in a test and
+/// Typed calls and watches. The same functions work in a plain actor, in a test and
 /// in a program outside the cluster, because all of these derive from `caller`.
 ///
 /// @code
@@ -43,7 +43,7 @@ class call_result {
   /// Returns true if the receiver's handler rejected the request by throwing `rejected`.
   bool handler_failed() const { return result().reason == message::Reason::FAILED; }
   /// Returns true if the receiver's handler has a bug, and threw another exception than `rejected`.
-  /// The outcome is rejected for an entity or a service, and unknown for an actor or a singleton.
+  /// The outcome is rejected for an entity or a service, and unknown for a plain actor.
   bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
   /// Returns the explanation of a rejected or unknown outcome.
   const std::string& error_message() const { return result().text; }
@@ -68,7 +68,7 @@ class call_result {
   bool exists() const { return !state_->reply().isNull(); }
 
   /// Calls `f(call_result)` when the call completes, or immediately if the call is complete.
-  /// Replaces an earlier callback. In an actor or a singleton, `f` runs in that actor's context,
+  /// Replaces an earlier callback. In an actor, `f` runs in that actor's context,
   /// and does not run if the actor has terminated. In a simulation, `f` must not access the nodes.
   template <class F>
   void then(F f) const {
@@ -79,7 +79,7 @@ class call_result {
   }
   /// Waits until the call has completed, and returns this handle. Blocks the thread in a program
   /// outside the cluster, and advances virtual time in a simulation.
-  /// @throws std::logic_error in an actor or a singleton, which must use then().
+  /// @throws std::logic_error in an actor, which must use then().
   call_result wait() const {
     state_->wait();
     return *this;
@@ -135,8 +135,8 @@ class watch_handle {
 /// Concurrent calls execute in any order.
 class caller {
  public:
-  /// Sends a `Request` to an entity or a plain actor. The reply type follows from the receiver's
-  /// handler.
+  /// Sends a `Request` to an entity or a plain actor, which may be a singleton. The reply type
+  /// follows from the receiver's handler.
   /// @param to the receiver.
   /// @param fill a function `fill(Request::Builder)` that writes the request.
   /// @param options the consistency and durability options. Ignored for a plain actor.
@@ -150,7 +150,7 @@ class caller {
     return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()}, fill,
                                                         options);
   }
-  /// Sends a `Request` to a singleton, or to a record-level handler of a service with any number of
+  /// Sends a `Request` to a record-level handler of a service with any number of
   /// partitions. The parameters are as for the other overload.
   template <class Request, class Reply, class Fill = detail::no_fill>
   call_result<Reply> call(const service_ref& to, Fill fill = {},

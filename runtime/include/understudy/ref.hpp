@@ -1,5 +1,5 @@
 #pragma once
-/// Typed addresses of entities, effects, plain actors, services and singletons, and the lists with
+/// Typed addresses of entities, effects, plain actors and services, and the lists with
 /// which a class declares the messages that it receives.
 
 #include <capnp/blob.h>
@@ -21,12 +21,12 @@ struct list {};
 using no_reply = message::Empty;
 
 /// The address of one receiver of the class `T`. The key selects an entity, or the node of a plain
-/// actor. The reference to an effect has no key. A reference is a plain value, and the entity need
-/// not exist yet.
+/// actor. The reference to an effect or a singleton has no key. A reference is a plain value, and
+/// the entity need not exist yet.
 template <class T>
 class ref {
  public:
-  /// Refers to an effect.
+  /// Refers to an effect or a singleton.
   ref() = default;
   /// Refers to the entity `key`, or to the plain actor on the node with the name `key`.
   explicit ref(std::string key) : key_(std::move(key)) {}
@@ -44,9 +44,9 @@ class ref {
   std::string key_;
 };
 
-/// The address of a singleton, or of a service with record-level handlers.
+/// The address of a service with record-level handlers.
 struct service_ref {
-  /// The name of the singleton or service.
+  /// The name of the service.
   std::string name;
 };
 

@@ -31,7 +31,9 @@ std::string random_idempotency_key() {
 }
 
 result<encoded_call> encode_call(const detail::call_request& request) try {
-  if (request.to.receiver_class != nullptr) detail::check_entity_key(request.to.key);
+  // A request without a key may be for a singleton, which only the service directory can tell.
+  if (request.to.receiver_class != nullptr && !(request.body && request.to.key.empty()))
+    detail::check_entity_key(request.to.key);
   encoded_call call{.to = request.to, .options = request.options};
   if (!request.body) return call;
   call.request_name = request.type.getShortDisplayName().cStr();

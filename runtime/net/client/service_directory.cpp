@@ -63,7 +63,8 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
   for (const auto& described : array_at(root, "services")) {
     const auto name = string_of(member_of(described, "name"));
     directory.services_[name] = {string_of(member_of(described, "replication")),
-                                 strings_at(described, "requests")};
+                                 strings_at(described, "requests"),
+                                 string_of(member_of(described, "class"))};
     for (const auto& entity : array_at(described, "entities")) {
       directory.entities_[string_of(member_of(entity, "class"))] = {
           name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
@@ -79,11 +80,22 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
 }
 
 result<routed_call> service_directory::route(const encoded_call& call) const {
-  if (call.to.receiver_class != nullptr) return route_to_entity(call);
-  const auto& name = call.to.key;
+  const auto& [receiver_class, key] = call.to;
+  for (const auto& [name, entry] : services_) {
+    const auto& singleton_class = entry.singleton_class;
+    if (singleton_class.empty()) continue;
+    if (receiver_class != nullptr ? receiver_class != singleton_class : key != name) continue;
+    if (key.empty()) return route_to_service(name, call);
+    return failure{errc::invalid_input, detail::singleton_address_error(name, singleton_class)};
+  }
+  return receiver_class != nullptr ? route_to_entity(call) : route_to_service(key, call);
+}
+
+result<routed_call> service_directory::route_to_service(const std::string& name,
+                                                        const encoded_call& call) const {
   const auto found = services_.find(name);
   if (found == services_.end())
-    return failure{errc::not_found, "the cluster has no service or singleton " + name};
+    return failure{errc::not_found, "the cluster has no service " + name};
   if (!found->second.requests.contains(call.request_name))
     return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
   return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.json},
@@ -93,11 +105,14 @@ result<routed_call> service_directory::route(const encoded_call& call) const {
 result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
   const auto found = entities_.find(call.to.receiver_class);
   if (found == entities_.end())
-    return failure{errc::not_found, "the class " + detail::class_name(call.to.receiver_class) +
-                                        " is not an entity type of this cluster; a client outside "
-                                        "the cluster cannot call plain actors, and must use the "
-                                        "same class name and namespace as the cluster's program"};
+    return failure{errc::not_found,
+                   "the class " + detail::class_name(call.to.receiver_class) +
+                       " is not an entity type or a singleton of this cluster; a client outside "
+                       "the cluster cannot call other plain actors, and must use the same class "
+                       "name and namespace as the cluster's program"};
   const auto& entity = found->second;
+  if (call.to.key.empty())
+    return failure{errc::invalid_input, "the key of " + entity.name + " must not be empty"};
   const auto& request = call.request_name;
   if (request.empty() && !entity.has_public_state)
     return failure{errc::not_found,

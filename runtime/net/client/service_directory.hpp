@@ -49,6 +49,7 @@ class service_directory {
   struct service_entry {
     std::string replication;
     std::set<std::string> requests;
+    std::string singleton_class;  ///< The mangled class name. Empty for a service.
   };
   struct entity_entry {
     std::string service;
@@ -58,6 +59,7 @@ class service_directory {
     std::set<std::string> read_only_requests;
   };
 
+  result<routed_call> route_to_service(const std::string& name, const encoded_call& call) const;
   result<routed_call> route_to_entity(const encoded_call& call) const;
 
   std::vector<node_address> nodes_;

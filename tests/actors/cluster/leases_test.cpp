@@ -4,13 +4,15 @@
 // In the tests `Granters`, the test is the controller and passes each view to each node, so that
 // any node can be outdated. The tests `ElasticLeases` run whole nodes with the metadata group.
 #include <understudy/simulated_cluster.hpp>
-#include <understudy/singleton.hpp>
 
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/active_passive/roles.hpp"
 #include "actors/cluster/move_steps.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/replica_interface.hpp"
+#include "actors/singleton/keys.hpp"
+#include "actors/singleton/lease.hpp"
+#include "actors/singleton/singleton.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -49,21 +51,26 @@ class instance_history {
     sim.set_leader_locator([this] { return holder(); });
   }
 
-  /// Returns the singleton, which replies to `Add` with its epoch.
-  singleton definition() {
-    struct state {};
-    return make_singleton<state>("clock", [this](singleton_actor<state>* self) {
-      const auto& start = self->start_context();
-      auto& added =
-          all.emplace_back(instance{start.node->name, sim_->node(start.node->name).start_count(),
-                                    start.epoch, start.reason, start.lease});
-      self->attach_functor([&added] { added.has_ended = true; });
-      return self->serve_requests({on_request<counter::Add, counter::Total>(
-          [epoch = start.epoch](counter::Add::Reader, counter::Total::Builder reply) {
-            reply.setValue(static_cast<std::int64_t>(epoch.value));
-          })});
-    });
-  }
+  /// The singleton, which replies to `Add` with its epoch.
+  struct epoch_clock : actor {
+    using requests = list<counter::Add>;
+    explicit epoch_clock(instance_history* owner) : history(owner) {}
+
+    void start() override {
+      const auto& context = start_context();
+      auto& added = history->all.emplace_back(
+          instance{node().name, history->sim_->node(node().name).start_count(), context.epoch,
+                   context.reason, context.lease});
+      self().attach_functor([&added] { added.has_ended = true; });
+    }
+    void on(counter::Add::Reader, counter::Total::Builder reply) {
+      reply.setValue(static_cast<std::int64_t>(start_context().epoch.value));
+    }
+
+    instance_history* history;
+  };
+
+  app_actor definition() { return on_one_node<epoch_clock>("clock", this); }
 
   static singleton_config settings() {
     auto config = default_singleton("clock", {});
@@ -423,7 +430,7 @@ class leased_cluster {
 
   /// Returns true if the singleton replies to a client on `node`.
   bool replies_at(const std::string& node) {
-    simulated_client client{cluster.node(node), "clock", 0, singleton_key("clock")};
+    simulated_client client{cluster.node(node), "clock", 0, singletons::proxy_key("clock")};
     const auto call = client.call<counter::Add, counter::Total>([](auto) {});
     return cluster.advance_until([&] { return call.completed(); }, 10s) && call.done();
   }
@@ -460,7 +467,7 @@ class leased_cluster {
     service.addresses->drift_ppm = instance_history::settings().drift_ppm;
     config.singletons.push_back(instance_history::settings());
     const app application{
-        .name = "counter", .services = {counter_service()}, .singletons = {instances.definition()}};
+        .name = "counter", .services = {counter_service()}, .actors = {instances.definition()}};
     return make_program(application, config, [this](const node_ptr& node, const std::string&) {
       return addresses.make_manager(node);
     });

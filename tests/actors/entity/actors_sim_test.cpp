@@ -186,6 +186,19 @@ TEST_F(PlainActor, ReportsEachKindOfFailure) {
   EXPECT_TRUE(ping("c").rejected());
 }
 
+struct clerk : us::actor {
+  using requests = us::list<Count>;
+
+  void start() override {
+    call<Lookup, Receipt>(us::service_ref{"courier"}, [](auto lookup) {
+      lookup.setKey("x");
+    }).then([this](auto found) {
+      call<Add>(us::ref<sink>{"k"}, [&](auto add) { add.setAmount(found.reply().getCount()); });
+    });
+  }
+  void on(Count::Reader, Receipt::Builder reply) { reply.setCount(9); }
+};
+
 TEST(Singleton, CallsAnEntityAndAPartitionedRecordLevelService) {
   courier_cluster cluster{
       {.partitions = 4}, [] {
@@ -193,25 +206,10 @@ TEST(Singleton, CallsAnEntityAndAPartitionedRecordLevelService) {
         application.services[0].on<Lookup, Receipt>(
             [](Lookup::Reader lookup) { return lookup.getKey(); },
             [](us::record<Pong>&, Lookup::Reader, Receipt::Builder reply) { reply.setCount(5); });
-        application.singletons = {
-            us::make_singleton<int>("clerk", [](us::singleton_actor<int>* self) {
-              self->call<Lookup, Receipt>(us::service_ref{"courier"},
-                                          [](auto lookup) { lookup.setKey("x"); })
-                  .then([self](auto found) {
-                    self->call<Add>(us::ref<sink>{"k"},
-                                    [&](auto add) { add.setAmount(found.reply().getCount()); });
-                  });
-              return self->serve_requests(
-                  {us::on_request<Count, Receipt>([](auto, auto reply) { reply.setCount(9); })});
-            })};
+        application.actors = {us::on_one_node<clerk>("clerk")};
         return application;
       }};
-  EXPECT_EQ((cluster.client_at("c")
-                 .call<Count, Receipt>(us::service_ref{"clerk"})
-                 .wait()
-                 .reply()
-                 .getCount()),
-            9u);
+  EXPECT_EQ(cluster.client_at("c").call<Count>(us::ref<clerk>{}).wait().reply().getCount(), 9u);
   cluster.advance(1s);
   EXPECT_EQ(cluster.state<sink>("k").getCount(), 5u);
 }

@@ -1,6 +1,5 @@
 // Tests the detection of unknown fields, and simulated clusters that run two versions of a schema.
 #include <understudy/plain_actor.hpp>
-#include <understudy/singleton.hpp>
 #include <understudy/testing.hpp>
 
 #include "runtime/entity/entity_host.hpp"
@@ -237,21 +236,25 @@ struct teller : us::actor {
   void on(typename Pay<Options>::Reader) {}
 };
 
+template <class Options>
+struct head_teller : teller<Options> {};
+
 TEST(Upgrade, AnOldSingletonAndAnOldPlainActorRejectNewFields) {
-  const auto desk = [](us::singleton_actor<int>* self) {
-    return self->serve_requests({us::on_request<Pay<OldOptions>, Balance>([](auto, auto) {})});
-  };
-  mixed_cluster run{{.seed = us::test_seed()}, [desk](int version) {
+  mixed_cluster run{{.seed = us::test_seed()}, [](int version) {
                       auto bank = bank_app_of(version);
-                      bank.singletons = {us::make_singleton<int>("desk", desk)};
                       bank.actors = {version == 1 ? us::on_each_node<teller<OldOptions>>("teller")
-                                                  : us::on_each_node<teller<NewOptions>>("teller")};
+                                                  : us::on_each_node<teller<NewOptions>>("teller"),
+                                     version == 1
+                                         ? us::on_one_node<head_teller<OldOptions>>("desk")
+                                         : us::on_one_node<head_teller<NewOptions>>("desk")};
                       return bank;
                     }};
   run.run_version(2, {"c"});
+  run.cluster.advance(3s);
+  ASSERT_NE(run.cluster.singleton_node("desk"), "c");
   for (const bool only_try : {false, true}) {
-    const auto to_singleton =
-        run.cluster.client_for("desk", "c").call<Pay<NewOptions>, Balance>(payment(only_try));
+    const auto to_singleton = run.cluster.client_at("c").call<Pay<NewOptions>>(
+        us::ref<head_teller<NewOptions>>{}, payment(only_try));
     const auto to_actor = run.cluster.client_at("c").call<Pay<NewOptions>>(
         us::ref<teller<NewOptions>>{"a"}, payment(only_try));
     const auto expected = only_try ? us::outcome_kind::rejected : us::outcome_kind::done;

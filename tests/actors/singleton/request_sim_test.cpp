@@ -33,7 +33,7 @@ TEST(SingletonRequests, ReachTheInstanceFromEveryNode) {
 TEST(SingletonRequests, RejectionByInstanceReachesCaller) {
   ticket_cluster cluster{{.seed = test_seed()}};
   ASSERT_TRUE(cluster.settles());
-  auto rejected_call = cluster.client_at("a").call<Refuse, Ticket>([](auto) {});
+  auto rejected_call = cluster.client_at("a").call<Decline, Ticket>([](auto) {});
   auto unknown_type = cluster.client_at("a").call<Ticket, Ticket>([](auto) {});
   cluster.sim().run_for(100ms);
   EXPECT_EQ(rejected_call.outcome(), outcome_kind::rejected);
@@ -53,7 +53,6 @@ TEST(SingletonRequests, AllSucceedDuringHandover) {
   for_each_seed(1, 20, [](std::uint64_t seed) {
     ticket_cluster cluster{{.seed = seed}};
     timeline_on_failure failure_timeline{cluster.sim()};
-    cluster.log().drains = true;
     ASSERT_TRUE(cluster.settles());
     cluster.load(5ms);
     for (int i = 0; i < 5; ++i) {

@@ -91,7 +91,6 @@ TEST(Singleton, HandsOverOnShutdown) {
 TEST(Singleton, InstanceDrainsRequestsBeforeHandover) {
   ticket_cluster cluster{{.seed = test_seed()}};
   timeline_on_failure failure_timeline{cluster.sim()};
-  cluster.log().drains = true;
   ASSERT_TRUE(cluster.settles());
   cluster.sim().add_check("single instance", [&] { return cluster.check_single_instance(); });
   const auto first = cluster.instance_node();
@@ -130,11 +129,11 @@ TEST(Singleton, CrashedInstanceRestartsOnSameNodeInSameEpoch) {
 }
 
 TEST(Singleton, CrashLoopCausesFailoverAndCooldown) {
-  ticket_cluster cluster{{.seed = test_seed(), .restarts = {.restarts_max = 3}, .cooldown = 20s}};
+  ticket_cluster cluster{{.seed = test_seed()}};
   timeline_on_failure failure_timeline{cluster.sim()};
   ASSERT_TRUE(cluster.settles());
   const auto first = cluster.current_instance();
-  cluster.log().failing_starts = 3;
+  cluster.log().failing_starts = 5;
   (void)cluster.client_at("b").call<Crash, Ticket>([](auto) {});
   ASSERT_TRUE(cluster.settles("", 30s));
   EXPECT_NE(cluster.current_instance().node, first.node);
@@ -147,7 +146,7 @@ TEST(Singleton, CrashLoopCausesFailoverAndCooldown) {
   ASSERT_TRUE(cluster.settles());
   EXPECT_NE(cluster.instance_node(), first.node);
   EXPECT_NE(cluster.instance_node(), second);
-  cluster.sim().run_for(20s);
+  cluster.sim().run_for(60s);
   cluster.sim().node(second).kill();
   cluster.request_handover();
   EXPECT_TRUE(cluster.settles(first.node));

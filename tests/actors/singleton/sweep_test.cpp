@@ -47,7 +47,6 @@ TEST_P(SingletonSweep, IsSafeUnderFaultsAndReportsCorrectOutcomes) {
     // The fault plans let clocks drift by up to 5 %.
     ticket_cluster cluster{
         {.nodes = params.nodes, .seed = seed, .lease = params.lease, .drift_ppm = 55'000}};
-    cluster.log().drains = seed % 2 == 0;
     // A node that has lost its disk has no stored epoch, so epoch numbers may repeat. Two
     // simultaneous instances are still forbidden.
     const bool disks_are_lost = seed % 4 < 2;

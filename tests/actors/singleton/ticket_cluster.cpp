@@ -2,6 +2,8 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
+#include "actors/singleton/keys.hpp"
+#include "actors/singleton/singleton.hpp"
 
 #include <caf/send.hpp>
 
@@ -15,76 +17,56 @@ namespace {
 
 using namespace std::chrono_literals;
 
-struct desk_state {
-  std::size_t instance_index = 0;
-  std::uint64_t issued = 0;
-  std::size_t deferred = 0;  ///< The number of deferred requests that have no reply yet.
-  bool draining = false;
-};
-using desk_actor = singleton_actor<desk_state>;
+/// A ticket desk that records its instances and their executions.
+class recording_desk : public actor {
+ public:
+  using requests = list<Take, TakeLater, Decline, Crash>;
 
-void record_start(desk_actor* self, const std::shared_ptr<desk_log>& log) {
-  const auto& options = self->start_context();
-  if (log->failing_starts > 0) {
-    --log->failing_starts;
-    throw std::runtime_error{"the desk is locked"};
+  explicit recording_desk(std::shared_ptr<desk_log> log) : log_(std::move(log)) {}
+
+  void start() override {
+    if (log_->failing_starts > 0) {
+      --log_->failing_starts;
+      throw std::runtime_error{"the desk is locked"};
+    }
+    const auto& context = start_context();
+    index_ = log_->instances.size();
+    log_->instances.push_back(
+        {node().name, log_->sim->node(node().name).start_count(), context.epoch, context.reason,
+         context.previous_node.is_none() ? "" : node().name_of(context.previous_node),
+         log_->sim->now(), context.lease});
+    self().attach_functor([log = log_, index = index_] { log->instances[index].ended = true; });
   }
-  auto& state = self->state;
-  state.instance_index = log->instances.size();
-  log->instances.push_back(
-      {options.node->name, log->sim->node(options.node->name).start_count(), options.epoch,
-       options.reason,
-       options.previous_node.is_none() ? "" : options.node->name_of(options.previous_node),
-       log->sim->now(), options.lease});
-  self->attach_functor(
-      [log, instance = state.instance_index] { log->instances[instance].ended = true; });
-}
 
-void issue_ticket(desk_actor* self, desk_log& log, std::uint64_t request, Ticket::Builder ticket) {
-  auto& state = self->state;
-  for (const auto& other : log.instances)
-    if (log.one_epoch_at_a_time && other.epoch > self->start_context().epoch)
-      log.violation = "the instance of epoch " + to_string(self->start_context().epoch) +
-                      " executed a request after that of epoch " + to_string(other.epoch) +
-                      " began";
-  log.executions.push_back({request, state.instance_index});
-  ticket.setRequest(request);
-  ticket.setNumber(++state.issued);
-  ticket.setNode(self->node().name);
-  ticket.setEpoch(self->start_context().epoch.value);
-}
+  void on(Take::Reader take, Ticket::Builder ticket) { issue(take.getRequest(), ticket); }
+  void on(TakeLater::Reader take, responder<Ticket> response) {
+    after(std::chrono::milliseconds{take.getAfterMillis()},
+          [this, response, request = take.getRequest()] {
+            response.reply([&](Ticket::Builder ticket) { issue(request, ticket); });
+          });
+  }
+  void on(Decline::Reader) { throw rejected{"refused on purpose"}; }
+  void on(Crash::Reader) { throw std::runtime_error{"crashed on purpose"}; }
 
-void issue_ticket_later(desk_actor* self, const std::shared_ptr<desk_log>& log,
-                        TakeLater::Reader take_ticket, const pending_request& request) {
-  ++self->state.deferred;
-  self->after(std::chrono::milliseconds{take_ticket.getAfterMillis()},
-              [self, log, request, number = take_ticket.getRequest()] {
-                request.reply<Ticket>(
-                    [&](Ticket::Builder ticket) { issue_ticket(self, *log, number, ticket); });
-                if (--self->state.deferred == 0 && self->state.draining) self->quit();
-              });
-}
+ private:
+  void issue(std::uint64_t request, Ticket::Builder ticket) {
+    const auto own_epoch = start_context().epoch;
+    for (const auto& other : log_->instances)
+      if (log_->one_epoch_at_a_time && other.epoch > own_epoch)
+        log_->violation = "the instance of epoch " + to_string(own_epoch) +
+                          " executed a request after that of epoch " + to_string(other.epoch) +
+                          " began";
+    log_->executions.push_back({request, index_});
+    ticket.setRequest(request);
+    ticket.setNumber(++issued_);
+    ticket.setNode(node().name);
+    ticket.setEpoch(own_epoch.value);
+  }
 
-caf::behavior serve_desk(desk_actor* self, const std::shared_ptr<desk_log>& log) {
-  record_start(self, log);
-  if (log->drains)
-    self->set_exit_handler([self](const caf::exit_msg& exit) {
-      if (exit.reason == caf::exit_reason::kill) return self->quit(exit.reason);
-      self->state.draining = true;
-      if (self->state.deferred == 0) self->quit();
-    });
-  return self->serve_requests(
-      {on_request<Take, Ticket>([self, log](Take::Reader take_ticket, Ticket::Builder ticket) {
-         issue_ticket(self, *log, take_ticket.getRequest(), ticket);
-       }),
-       on_deferred_request<TakeLater>(
-           [self, log](TakeLater::Reader take_ticket, const pending_request& request) {
-             issue_ticket_later(self, log, take_ticket, request);
-           }),
-       on_request<Refuse, Ticket>([](auto, auto) { throw rejected{"refused on purpose"}; }),
-       on_request<Crash, Ticket>(
-           [](auto, auto) { throw std::runtime_error{"crashed on purpose"}; })});
-}
+  std::shared_ptr<desk_log> log_;
+  std::size_t index_ = 0;  ///< The position of this instance in desk_log::instances.
+  std::uint64_t issued_ = 0;
+};
 
 singleton_config settings_of(const ticket_options& options) {
   auto config = default_singleton("tickets", timing{});
@@ -94,22 +76,15 @@ singleton_config settings_of(const ticket_options& options) {
   return config;
 }
 
-node_program make_node_program(const ticket_options& options, const singleton_config& settings,
+node_program make_node_program(const singleton_config& settings,
                                const std::shared_ptr<desk_log>& log) {
-  auto definition = ticket_desk(log);
-  definition.restarts = options.restarts;
-  definition.cooldown = options.cooldown;
+  const auto definition = on_one_node<recording_desk>("tickets", log);
   return [definition, settings](caf::actor_system& system, const node_ptr& node) {
     return spawn_singleton(system, node, definition, settings);
   };
 }
 
 }  // namespace
-
-singleton ticket_desk(const std::shared_ptr<desk_log>& log) {
-  return make_singleton<desk_state>("tickets",
-                                    [log](desk_actor* self) { return serve_desk(self, log); });
-}
 
 ticket_cluster::ticket_cluster(const ticket_options& options)
     : log_(std::make_shared<desk_log>()),
@@ -118,7 +93,7 @@ ticket_cluster::ticket_cluster(const ticket_options& options)
             .seed = options.seed,
             .auto_start = false,
             .restart_delay = 200ms},
-           make_node_program(options, settings_, log_)) {
+           make_node_program(settings_, log_)) {
   log_->sim = &sim_;
   log_->one_epoch_at_a_time = options.lease;
   for (const auto& name : options.nodes) sim_.node(name).start();
@@ -186,8 +161,8 @@ void ticket_cluster::request_handover() {
 simulated_client& ticket_cluster::client_at(const std::string& node) {
   auto& client = clients_[node];
   if (!client)
-    client =
-        std::make_unique<simulated_client>(sim_.node(node), "tickets", 0, singleton_key("tickets"));
+    client = std::make_unique<simulated_client>(sim_.node(node), "tickets", 0,
+                                                singletons::proxy_key("tickets"));
   return *client;
 }
 

@@ -2,9 +2,11 @@
 /// Test fixture for a simulated cluster that runs a ticket desk as a singleton, with a client on
 /// every node. The fixture records every instance and every executed request.
 
-#include <understudy/singleton.hpp>
+#include <understudy/plain_actor.hpp>
 
+#include "actors/singleton/lease.hpp"
 #include "actors/testkit/simulated_client.hpp"
+#include "runtime/config/singleton_config.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -43,8 +45,6 @@ struct desk_log {
   std::optional<std::string> violation;
   /// The number of upcoming instance starts that throw an exception.
   int failing_starts = 0;
-  /// Whether an instance replies to all accepted requests before shutting down.
-  bool drains = false;
   /// Whether an execution after the start of a newer epoch counts as a violation.
   bool one_epoch_at_a_time = true;
 };
@@ -55,8 +55,6 @@ struct ticket_options {
   bool lease = true;
   std::int64_t drift_ppm = 10'000;
   std::uint64_t requests_max = 10'000;
-  restart_policy restarts{};
-  duration cooldown = std::chrono::seconds{60};
 };
 
 class ticket_cluster {
@@ -109,8 +107,5 @@ class ticket_cluster {
   std::deque<call_result<Ticket>> requests_;
   bool loading_ = false;
 };
-
-/// Returns the ticket desk singleton, which records instances and executions in `log`.
-singleton ticket_desk(const std::shared_ptr<desk_log>& log);
 
 }  // namespace understudy::test

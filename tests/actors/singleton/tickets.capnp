@@ -20,7 +20,11 @@ struct Ticket {
   epoch @3 :UInt64;
 }
 
-struct Refuse {            # A request that the handler always rejects.
+struct Hold {              # A request that stays open until the actor stops.
+  rejectionBytes @0 :UInt32;
+}
+
+struct Decline {           # A request that the handler always rejects.
 }
 
 struct Crash {             # A request whose handler throws, which crashes the instance.

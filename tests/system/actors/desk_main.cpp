@@ -4,7 +4,8 @@
 #include "tests/actors/singleton/desk_service.hpp"
 
 int main(int argc, char** argv) {
-  understudy::app desk{.name = "desk", .services = {}, .frontends = {}};
-  desk.singletons.push_back(understudy::test::tickets());
+  understudy::app desk{
+      .name = "desk",
+      .actors = {understudy::on_one_node<understudy::test::ticket_desk>("tickets")}};
   return understudy::main(argc, argv, std::move(desk));
 }

@@ -1,7 +1,10 @@
 // Tests a singleton on three real processes: failover after SIGKILL, followed by a handover on
-// request.
+// request, and calls from a program outside the cluster.
+#include <understudy/client.hpp>
+
 #include "runtime/net/free_ports.hpp"
 #include "runtime/net/http/http_client.hpp"
+#include "tests/actors/singleton/desk_service.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>
@@ -85,6 +88,25 @@ class SingletonOverProcesses : public testing::Test {
     return {"127.0.0.1", ports[3 + static_cast<std::size_t>(node[0] - 'a')]};
   }
 };
+
+TEST_F(SingletonOverProcesses, OffersOnlyItsPublicRequestsToAnOutsideClient) {
+  ::test::program cluster{desk, {"cluster", "--config", file}};
+  ASSERT_NO_FATAL_FAILURE(wait_until_up(cluster));
+  ASSERT_TRUE(take_ticket("a")) << cluster.output();
+  client outside{file};
+  const ref<ticket_desk> tickets;
+  const auto taken = outside.call<Take>(tickets, [](auto take) { take.setRequest(9); }).wait();
+  ASSERT_TRUE(taken.done()) << taken.error_message();
+  EXPECT_EQ(taken.reply().getRequest(), 9u);
+  EXPECT_THAT(outside.call<Decline>(tickets).wait().error_message(),
+              ContainsRegex("has no request Decline"));
+  EXPECT_EQ(
+      http_call(admin_of("a"), {"POST", "/api/v1/services/tickets/Decline", "{}"}, 5s)->status,
+      404);
+  for (const auto& wrong : {outside.call<Take>(ref<ticket_desk>{"a"}),
+                            outside.call<Take, Ticket>(service_ref{"tickets"})})
+    EXPECT_THAT(wrong.wait().error_message(), ContainsRegex("tickets is a singleton"));
+}
 
 TEST_F(SingletonOverProcesses, FailsOverAfterKillAndHandsOverOnRequest) {
   ::test::program cluster{desk, {"cluster", "--config", file}};

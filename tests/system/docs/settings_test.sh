@@ -22,7 +22,7 @@ program_of() {
     *zone*) echo "balance status" ;;
     *service.echo*) echo router_echo status ;;
     *service.counter*) echo "counter status" ;;
-    *singleton.tickets*) echo singleton_desk status ;;
+    *singleton.throttle*) echo throttle status ;;
     *fault* | *generate* | *compare*) ;;
     *cluster* | *service.kv* | *node* | *log* | *timing*) echo "kv status" ;;
   esac

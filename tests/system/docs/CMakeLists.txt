@@ -13,14 +13,22 @@ set_tests_properties(docs_links_test docs_settings_test docs_reference_test PROP
 
 # A page test needs private Linux namespaces. The test is skipped in a container that forbids
 # namespaces.
-foreach(page README security first-service services partitions active-active active-passive backup checkers conflicts containers dashboard dns entities faults
-             joining lab leaderless proxy reads scaling singleton testing users)
+foreach(page README start/first-service start/lab write/testing patterns/active-active patterns/active-passive patterns/conflicts
+             patterns/dns patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy
+             operate/monitoring operate/scaling operate/security)
   set(file docs/${page}.md)
   if(page STREQUAL README)
     set(file README.md)
   endif()
-  add_test(NAME docs_${page}_test
+  get_filename_component(name ${page} NAME)
+  add_test(NAME docs_${name}_test
            COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
-  set_tests_properties(docs_${page}_test PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(docs_${name}_test PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(docs_first-service_test PROPERTIES FIXTURES_REQUIRED starter)
+
+# package_test installs the package, and builds the starter project against it.
+add_test(NAME docs_examples_test
+         COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/examples_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/package/installed
+                 ${CMAKE_BINARY_DIR}/schemas ${CMAKE_CXX_COMPILER})
+set_tests_properties(docs_examples_test PROPERTIES LABELS unit TIMEOUT 300)
+set_tests_properties(docs_first-service_test docs_examples_test PROPERTIES FIXTURES_REQUIRED starter)

@@ -1,5 +1,5 @@
 @0xd1f0a9b37c52e684;
-# The schema of the bank example in docs/services.md and docs/partitions.md.
+# The schema of the bank example in docs/write/services.md and docs/patterns/partitions.md.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("bank");
@@ -24,4 +24,9 @@ struct Count {            # A request that counts all accounts.
 
 struct Total {            # The reply to every request.
   value @0 :Int64;
+}
+
+struct Customer {         # The state with lists in examples.cpp.
+  tickets @0 :List(Text);
+  payments @1 :List(Pay);
 }

@@ -1,18 +1,14 @@
-// The bank example of docs/services.md and docs/partitions.md, tested in a simulated cluster.
-// page_test.sh checks that the code on both pages matches this file.
+// The bank example of docs/write/services.md and docs/patterns/partitions.md, tested in a simulated
+// cluster. examples_test.sh checks that the code on both pages matches this file.
 #include <understudy/service.hpp>
 #include <understudy/testing.hpp>
 
 #include "tests/system/docs/bank.capnp.h"
 
+namespace bank {
 namespace {
 
 using namespace std::chrono_literals;
-using bank::Account;
-using bank::Count;
-using bank::Move;
-using bank::Pay;
-using bank::Total;
 
 understudy::service bank_service() {
   understudy::service s{"bank"};
@@ -86,3 +82,4 @@ TEST(BankPage, MovesMoneyWithinPartitionAndCountsAcrossPartitions) {
 }
 
 }  // namespace
+}  // namespace bank

@@ -8,7 +8,7 @@
 set -eu
 cd "$1"
 
-pages=$(find README.md CHANGELOG.md SECURITY.md docs -name '*.md')
+pages=$(find README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs -name '*.md')
 
 # The first pass collects the anchors of all headings. The second pass checks the links.
 awk '
@@ -51,7 +51,7 @@ awk '
     exit wrong
   }' pass=1 $pages pass=2 $pages
 
-grep -rhoE 'docs/[a-z/-]+\.md' messages runtime actors apps tests cmake Makefile | sort -u | while read -r page; do
+grep -rhoE 'docs/[a-z/-]+\.md' messages runtime actors apps tests cmake deploy Makefile | sort -u | while read -r page; do
   [ -e "$page" ] || { echo "the code names $page, which does not exist"; exit 1; }
 done
 
@@ -67,10 +67,10 @@ grep -ohE '`[a-zA-Z0-9_/]+\.(hpp|cpp|capnp|sh)`|`understudy_[a-z_]+' $pages | tr
   esac
 done
 
-# Every metric that the code registers must be listed in docs/metrics.md.
+# Every metric that the code registers must be listed in docs/reference/metrics.md.
 grep -rhozE 'make_(counter|gauge|histogram)\(\s*"understudy_[a-z_]+"' runtime actors apps | tr '\0' '\n' |
   grep -oE 'understudy_[a-z_]+' | sort -u | while read -r metric; do
-  grep -q "^| \`$metric\`" docs/metrics.md || { echo "docs/metrics.md lacks $metric"; exit 1; }
+  grep -q "^| \`$metric\`" docs/reference/metrics.md || { echo "docs/reference/metrics.md lacks $metric"; exit 1; }
 done
 
 # Every configuration key must occur on some page.

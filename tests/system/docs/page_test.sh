@@ -9,8 +9,6 @@
 #   <!-- run: background -->  Starts a cluster in the background and waits until every node is up.
 #   <!-- run: 4711 is the process of a --> Runs the commands with 4711 replaced by the pid of node a.
 #   <!-- prints -->           The previous commands must have printed these lines. Numbers may differ.
-#   <!-- shows: FILE -->      The block must equal the project's file FILE.
-#   <!-- in: FILE -->         Each line of the block must occur in FILE, except lines with "...".
 #
 # The test runs in private network, pid and mount namespaces, so the test neither collides with
 # another cluster nor leaves processes behind.
@@ -21,14 +19,17 @@ if [ -z "${OWN_WORLD:-}" ]; then
   # shellcheck disable=SC2086
   # Skip the test if the container forbids namespaces.
   unshare $as_root --net --pid --fork true || exit 77
+  # Remove the directory from outside the namespace, once no node of the page can write to it.
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
   # shellcheck disable=SC2086
-  OWN_WORLD=yes exec unshare $as_root --net --pid --fork --kill-child --mount-proc sh "$0" "$@"
+  OWN_WORLD=$work unshare $as_root --net --pid --fork --kill-child --mount-proc sh "$0" "$@"
+  exit
 fi
 ip link set lo up
 mount -t tmpfs none /run
 
-source=$1 build=$2 page=$3
-work=$(mktemp -d)
+source=$1 build=$2 page=$3 work=$OWN_WORLD
 cluster=
 
 finish() {
@@ -38,7 +39,6 @@ finish() {
     wait "$cluster" || true
   fi
   [ $status = 0 ] || tail -n 50 "$work/cluster.log"
-  rm -rf "$work"
   exit $status
 }
 trap finish EXIT
@@ -49,11 +49,11 @@ mkdir build steps
 ln -s "$build/bin" "$build/tests" build/
 ln -s "$source/apps" "$source/demo.toml" .
 # The tutorial works in a copy of the starter project, which the package test has built.
-[ "$page" != docs/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/starter/shop.toml .; }
+[ "$page" != docs/start/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/starter/shop.toml .; }
 : >cluster.log
 last=
 
-awk '/^<!-- (file|run|prints|shows|in)/ {mark = substr($0, 6, length($0) - 9); next}
+awk '/^<!-- (file|run|prints)/ {mark = substr($0, 6, length($0) - 9); next}
      /^```/ && !on && mark != "" {on = 1; step = sprintf("steps/%03d", ++count); print mark >step ".mark"; printf "" >step; next}
      /^```/ && on {on = 0; mark = ""; next}
      on {print >step}' "$source/$page"
@@ -96,22 +96,12 @@ printed() {
   done <expected
 }
 
-lines_in() {
-  sed -e 's/^[[:space:]]*//' "$source/$2" >lines
-  while read -r line; do
-    case $line in '' | *...*) continue ;; esac
-    grep -qxF -e "$line" lines || { echo "$page: $2 has no such line: $line"; exit 1; }
-  done <"$1"
-}
-
 [ -n "$(ls steps)" ] || { echo "$page has no marked code blocks"; exit 1; }
 for mark in steps/*.mark; do
   step=${mark%.mark}
   what=$(cat "$mark")
   case $what in
     'file: '*) mkdir -p "$(dirname "${what#file: }")" && cp "$step" "${what#file: }" ;;
-    'shows: '*) diff "$step" "$source/${what#shows: }" ;;
-    'in: '*) lines_in "$step" "${what#in: }" ;;
     'run: background') start_cluster "$step" ;;
     'run: exit code '*) run "$step" "${what##* }" ;;
     'run: '*' is the process of '*)

@@ -1,5 +1,5 @@
-// Example programs of the documentation that no other test contains. page_test.sh checks that the
-// code on the pages matches this file.
+// Example programs of the documentation that no other test contains. examples_test.sh checks that
+// the code on the pages matches this file.
 #include <understudy/checkers.hpp>
 
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ struct counter_model {
   std::size_t hash(state s) const { return static_cast<std::size_t>(s); }
 };
 
-// The examples of docs/checkers.md.
+// The examples of docs/write/testing.md.
 TEST(CheckersPage, ChecksARegister) {
   checkers::history h;
   const auto write = h.invoke({.process = 1, .f = "write", .key = "x", .input = std::int64_t{3}});

@@ -1,0 +1,124 @@
+// The C++ examples of the documentation that no sample or test contains. examples_test.sh compiles
+// this file against the installed package. Nothing links or runs it.
+#include <understudy/app.hpp>
+#include <understudy/client.hpp>
+
+#include "apps/counter/counter.hpp"
+
+#include <algorithm>
+#include <cstdio>
+#include <iostream>
+
+#include "tests/actors/router/echo.capnp.h"
+#include "tests/system/docs/bank.capnp.h"
+
+// docs/write/entities.md
+namespace list_examples {
+
+namespace us = understudy;
+using bank::Count;
+using bank::Customer;
+
+struct customer : us::entity<Customer> {
+  using requests = us::list<Count>;
+
+  void on(Count::Reader) {
+    edit().setTickets(us::append(read().getTickets(), "a1"));
+    edit().setTickets(us::erase_if(read().getTickets(), [](auto one) { return one == "a1"; }));
+    edit().setPayments(us::append(read().getPayments(), [](auto pay) { pay.setAmount(5); }));
+  }
+};
+
+}  // namespace list_examples
+
+// docs/write/services.md, docs/patterns/conflicts.md and docs/operate/upgrades.md
+namespace service_examples {
+
+using bank::Count;
+using bank::Pay;
+using bank::Total;
+
+understudy::service tickets();
+understudy::service payments();
+void show(std::int64_t value);
+
+struct greeter : understudy::actor {
+  using requests = understudy::list<Count>;
+
+  void on(Count::Reader) {
+    call<Pay, Total>(understudy::service_ref{"bank"}, [](auto pay) {
+      pay.setTo("ann");
+    }).then([](auto result) {
+      if (result.done()) show(result.reply().getValue());
+    });
+  }
+};
+
+understudy::app shop() {
+  return {.name = "shop",
+          .services = {tickets(), payments()},
+          .actors = {understudy::on_each_node<greeter>("greeter")}};
+}
+
+understudy::app observed_bank() {
+  understudy::app program{.name = "bank", .services = {payments()}, .version = "2.0"};
+  program.on_commit = [](const understudy::commit_event& event) {
+    if (event.is_reset) std::puts("any record may have changed");
+    for (const auto& change : event.changes) std::puts(change.value ? "written" : "erased");
+  };
+  return program;
+}
+
+void keep_the_maximum(understudy::service& s) {
+  s.merge<Total>([](const std::vector<Total::Reader>& versions, Total::Builder merged) {
+    for (auto one : versions) merged.setValue(std::max(merged.getValue(), one.getValue()));
+  });
+}
+
+}  // namespace service_examples
+
+// docs/write/client.md and docs/patterns/leaderless.md
+namespace client_examples {
+
+void call_and_watch() {
+  understudy::client cluster{"counter.toml"};
+  const understudy::ref<counter> visitors{"visitors"};
+  cluster.watch(visitors, [](Total::Reader total) { std::cout << total.getValue() << '\n'; });
+
+  auto added = cluster.call<Add>(visitors, [](auto add) { add.setAmount(7); }).wait();
+  if (!added.done()) std::cerr << added.error_message() << '\n';
+
+  auto total = cluster.read(visitors).wait();
+  if (total.done() && total.exists()) std::cout << total.reply().getValue() << '\n';
+}
+
+void read_from_one_replica() {
+  auto cluster = understudy::client::from_addresses({"10.0.0.1:8101", "10.0.0.2:8101"},
+                                                    {.timeout = std::chrono::seconds{10}});
+  const understudy::submit_options one_replica{
+      .acknowledge = understudy::acknowledgement::async,
+      .reads = {.mode = understudy::read_policy::kind::local}};
+  cluster.read(understudy::ref<counter>{"visitors"}, one_replica).wait();
+}
+
+}  // namespace client_examples
+
+// docs/patterns/active-active.md
+namespace stateless_examples {
+
+using understudy::test::Charge;
+using understudy::test::Echo;
+using understudy::test::Echoed;
+
+void charge(std::uint64_t amount);
+
+understudy::service echo() {
+  understudy::service s{"echo"};
+  s.on<Echo, Echoed>([](Echo::Reader in, Echoed::Builder out) {
+     out.setNumber(in.getNumber());
+   }).idempotent();  // safe to execute more than once
+  s.on<Charge, Echoed>([](Charge::Reader in, Echoed::Builder) { charge(in.getNumber()); });
+  return s;
+}
+
+}  // namespace stateless_examples

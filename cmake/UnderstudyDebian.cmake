@@ -12,7 +12,7 @@ install(FILES deploy/systemd/low-ports.conf DESTINATION ${units}/understudy@bala
 install(FILES deploy/systemd/kv.toml deploy/systemd/kv.env DESTINATION /etc/understudy ${programs})
 install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION share/doc/understudy ${programs})
 install(DIRECTORY docs deploy DESTINATION share/doc/understudy ${programs} PATTERN debian EXCLUDE)
-install(FILES docs/dependencies.md DESTINATION share/doc/understudy RENAME copyright ${programs})
+install(FILES docs/reference/dependencies.md DESTINATION share/doc/understudy RENAME copyright ${programs})
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_CONTACT "Understudy <nobody@understudy.invalid>" CACHE STRING "The Maintainer field of the Debian packages")

@@ -1,5 +1,5 @@
 @0xe0b7c1d25f9a4836;
-# Messages for membership changes of a Raft group; see "Members" in docs/leader-follower.md.
+# Messages for membership changes of a Raft group; see docs/operate/scaling.md.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");

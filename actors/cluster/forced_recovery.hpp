@@ -1,5 +1,5 @@
 #pragma once
-/// Continues a cluster on one stopped node after the loss of a majority (docs/recovery.md).
+/// Continues a cluster on one stopped node after the loss of a majority (docs/operate/recovery.md).
 ///
 /// run() takes four steps. After a crash in any step, the node does not start until the recovery
 /// has been repeated.

@@ -1,6 +1,6 @@
 #pragma once
 /// Continues a cluster with all surviving nodes after some groups have lost their majority: the
-/// metadata group, partitions, or both (`recover --lost`, docs/recovery.md).
+/// metadata group, partitions, or both (`recover --lost`, docs/operate/recovery.md).
 ///
 /// The recovery runs on one stopped node at a time, while the other nodes keep serving.
 /// 1. The first node is the *recovery coordinator*, a survivor that recovery_coordinator() selects.

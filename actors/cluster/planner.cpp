@@ -154,7 +154,7 @@ class planning_round {
     if (!drops_absent_node && !(has_quorum(kind, current.replicas) && has_quorum(kind, next))) {
       explain(group, change.partition,
               "cannot move, because too few of its replicas are reachable; start their nodes, or "
-              "see docs/recovery.md");
+              "see docs/operate/recovery.md");
       return false;
     }
     return begin_move(kind, current, add, remove, view_.version).has_value();

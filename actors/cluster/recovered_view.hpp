@@ -1,5 +1,5 @@
 #pragma once
-/// Computes the first cluster view after a forced recovery (docs/recovery.md). Pure.
+/// Computes the first cluster view after a forced recovery (docs/operate/recovery.md). Pure.
 ///
 /// A recovered view starts a new *generation*, the upper bits of the view's version. The next
 /// version number would not do: the survivor may have version 10 while the lost nodes have

@@ -219,7 +219,7 @@ class view_agent final : public node_actor {
       names += (names.empty() ? "" : ", ") + node().name_of(member);
     return "the metadata group (" + names +
            ") has no leader, so nodes cannot join or leave: start a majority of these nodes, or "
-           "see docs/recovery.md if they are lost";
+           "see docs/operate/recovery.md if they are lost";
   }
 
   void on_reply(message::ClusterCommandReply::Reader reply) {

@@ -1,5 +1,5 @@
 #pragma once
-/// The request handlers of a node's HTTP API. docs/operations.md lists the paths.
+/// The request handlers of a node's HTTP API. docs/reference/commands.md lists the paths.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
 /// replies. Service requests and /healthz are handled on the HTTP server's socket thread, so that a

@@ -13,7 +13,7 @@ namespace understudy {
 inline constexpr std::string_view tokens_path = "/api/v1/tokens";
 inline constexpr std::string_view token_needs_tls_text =
     "a cluster without TLS uses no join tokens; join over loopback without a token, or enable TLS "
-    "(see docs/security.md)";
+    "(see docs/operate/security.md)";
 
 /// Handles a POST with the optional JSON members `valid_seconds`, `replaces` and `authority`.
 /// Requires the role `operate`. Responds with {"token": TEXT}, or with 409 if the controller has

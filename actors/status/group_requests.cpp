@@ -94,7 +94,7 @@ void submit_to_groups(const node_context& node, const members_client::change_req
 std::string placed_by_planner_text(const std::string& service) {
   return "the cluster chooses the members of " + service +
          ", because the service has the key `replicas`: add a node with `run --join`, and remove a "
-         "node with `nodes drain` or `nodes remove` (docs/scaling.md)";
+         "node with `nodes drain` or `nodes remove` (docs/operate/scaling.md)";
 }
 
 /// Returns true if `change` adds a node that `view` does not list for the service yet, or lists

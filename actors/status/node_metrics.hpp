@@ -1,6 +1,6 @@
 #pragma once
 /// The metrics that no single actor owns: the description of the program, and the values that a
-/// node computes for each scrape of /metrics. docs/metrics.md lists all metrics.
+/// node computes for each scrape of /metrics. docs/reference/metrics.md lists all metrics.
 
 #include <understudy/service.hpp>
 

@@ -163,7 +163,7 @@ all faults are healed, the cluster must make progress and the client history mus
   lab simulate --config FILE --seed 17 --trace out.html --history out.jsonl
 
 The fault plan of the first failed seed is shrunk, and the shortest failing plan is saved as
-seed-N.toml. See docs/testing.md for the format of FILE.
+seed-N.toml. See docs/write/testing.md for the format of FILE.
 
 Exit codes: 0 all seeds passed, 1 a seed failed, 2 invalid command line or file.)";
 

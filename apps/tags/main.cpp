@@ -1,5 +1,5 @@
 // Stores a set of tags for each item. The set is a CRDT, so concurrent writes on different nodes
-// are merged (see docs/conflicts.md).
+// are merged (see docs/patterns/conflicts.md).
 #include <understudy/app.hpp>
 
 #include <set>

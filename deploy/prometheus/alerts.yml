@@ -1,4 +1,4 @@
-# Prometheus alert rules for Understudy clusters. docs/metrics.md explains the setup.
+# Prometheus alert rules for Understudy clusters. docs/operate/monitoring.md explains the setup.
 # The rules expect one scrape job per cluster, with a name that starts with "understudy".
 groups:
   - name: understudy
@@ -59,7 +59,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The metadata group of {{ $labels.job }} has no leader, so joins and moves wait."
-          description: "The command `status` names the nodes to start. See docs/scaling.md."
+          description: "The command `status` names the nodes to start. See docs/operate/scaling.md."
 
       - alert: UnderstudyRequestsUnanswered
         expr: |
@@ -87,7 +87,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lists lost writes of {{ $labels.service }}."
-          description: "Replay or discard the writes with the command `losses`. See docs/lost-writes.md."
+          description: "Replay or discard the writes with the command `losses`. See docs/operate/recovery.md."
 
       - alert: UnderstudyFrequentElections
         expr: |
@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The leaders of {{ $labels.service }} changed more than three times in 15 minutes."
-          description: "Check the event-loop delay and the network, or choose a slower profile. See docs/configuration.md."
+          description: "Check the event-loop delay and the network, or choose a slower profile. See docs/reference/configuration.md."
 
       - alert: UnderstudyReplicationLag
         expr: max by (job, service, peer) (understudy_replication_lag_seconds) > 10
@@ -137,17 +137,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has reached its memory limit, and writes are rejected."
-          description: "Delete data or raise `memory_max`. See docs/limits.md."
+          description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
 
       - alert: UnderstudyMemoryLow
         expr: |
-          # Writes stop at the limit minus the headroom of docs/limits.md.
+          # Writes stop at the limit minus the headroom of docs/operate/limits.md.
           understudy_memory_used_bytes / (understudy_memory_limit_bytes * 7 / 8 - 48 * 2^20 > 0) > 0.85
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses more than 85% of the memory at which writes stop."
-          description: "Delete data or raise `memory_max`. See docs/limits.md."
+          description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
 
       - alert: UnderstudyDiskLow
         expr: understudy_disk_used_bytes / (understudy_disk_limit_bytes > 0) > 0.85
@@ -179,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires soon."
-          description: "Renew the certificate. See docs/security.md."
+          description: "Renew the certificate. See docs/operate/security.md."
 
       - alert: UnderstudyFilesRejected
         expr: understudy_certificate_files_rejected == 1 or understudy_users_file_rejected == 1
@@ -195,7 +195,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.service }} has dead letters."
-          description: "Replay or discard the failed messages. See docs/entities.md."
+          description: "Replay or discard the failed messages. See docs/write/entities.md."
 
       - alert: UnderstudyOutboxStalled
         expr: max by (job, service) (understudy_outbox_oldest_seconds) > 300
@@ -211,7 +211,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node holds the virtual address of {{ $labels.group }}."
-          description: "The command `status` shows why the nodes are passive. See docs/active-passive.md."
+          description: "The command `status` shows why the nodes are passive. See docs/patterns/active-passive.md."
 
       - alert: UnderstudySeveralActiveNodes
         expr: sum by (job, group) (understudy_vip_active) > 1
@@ -219,4 +219,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Several nodes hold the virtual address of {{ $labels.group }}."
-          description: "Check the network between the nodes. See docs/active-passive.md."
+          description: "Check the network between the nodes. See docs/patterns/active-passive.md."

@@ -132,7 +132,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, instance: "a:8101", service: kv}
             exp_annotations:
               summary: "a:8101 lists lost writes of kv."
-              description: "Replay or discard the writes with the command `losses`. See docs/lost-writes.md."
+              description: "Replay or discard the writes with the command `losses`. See docs/operate/recovery.md."
 
   - interval: 1m
     input_series:
@@ -148,7 +148,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, service: kv}
             exp_annotations:
               summary: "The leaders of kv changed more than three times in 15 minutes."
-              description: "Check the event-loop delay and the network, or choose a slower profile. See docs/configuration.md."
+              description: "Check the event-loop delay and the network, or choose a slower profile. See docs/reference/configuration.md."
 
   - interval: 1m
     input_series:
@@ -222,7 +222,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, instance: "a:8101"}
             exp_annotations:
               summary: "a:8101 has reached its memory limit, and writes are rejected."
-              description: "Delete data or raise `memory_max`. See docs/limits.md."
+              description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
 
   - interval: 1m
     input_series:
@@ -242,7 +242,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
             exp_annotations:
               summary: "a:8101 uses more than 85% of the memory at which writes stop."
-              description: "Delete data or raise `memory_max`. See docs/limits.md."
+              description: "Delete data or raise `memory_max`. See docs/operate/limits.md."
 
   - interval: 1m
     input_series:
@@ -302,7 +302,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
             exp_annotations:
               summary: "The certificate of a:8101 expires soon."
-              description: "Renew the certificate. See docs/security.md."
+              description: "Renew the certificate. See docs/operate/security.md."
 
   - interval: 1m
     input_series:
@@ -332,7 +332,7 @@ tests:
           - exp_labels: {severity: warning, job: understudy, service: kv}
             exp_annotations:
               summary: "kv has dead letters."
-              description: "Replay or discard the failed messages. See docs/entities.md."
+              description: "Replay or discard the failed messages. See docs/write/entities.md."
 
   - interval: 1m
     input_series:
@@ -362,7 +362,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, group: web}
             exp_annotations:
               summary: "No node holds the virtual address of web."
-              description: "The command `status` shows why the nodes are passive. See docs/active-passive.md."
+              description: "The command `status` shows why the nodes are passive. See docs/patterns/active-passive.md."
 
   - interval: 1m
     input_series:
@@ -378,7 +378,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy, group: web}
             exp_annotations:
               summary: "Several nodes hold the virtual address of web."
-              description: "Check the network between the nodes. See docs/active-passive.md."
+              description: "Check the network between the nodes. See docs/patterns/active-passive.md."
 
   - interval: 1m
     input_series:
@@ -409,4 +409,4 @@ tests:
           - exp_labels: {severity: warning, job: understudy}
             exp_annotations:
               summary: "The metadata group of understudy has no leader, so joins and moves wait."
-              description: "The command `status` names the nodes to start. See docs/scaling.md."
+              description: "The command `status` names the nodes to start. See docs/operate/scaling.md."

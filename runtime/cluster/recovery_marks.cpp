@@ -48,7 +48,8 @@ status check_recovery_marks(disk& storage) {
 std::string former_member_text(const std::string& node, const std::string& successor) {
   return node + " is a former member: the cluster was recovered without " + node +
          " and continues on " + successor + ". To use " + node +
-         " again, move its data directory away, and start the node as docs/recovery.md describes";
+         " again, move its data directory away, and start the node as docs/operate/recovery.md "
+         "describes";
 }
 
 std::string removed_node_text(const std::string& node) {

@@ -1,6 +1,7 @@
 #pragma once
-/// The files that keep a node from starting during or after a forced recovery (docs/recovery.md).
-/// Each file lies next to the cluster id and holds the text for the operator. All functions block.
+/// The files that keep a node from starting during or after a forced recovery
+/// (docs/operate/recovery.md). Each file lies next to the cluster id and holds the text for the
+/// operator. All functions block.
 
 #include "runtime/ports/disk.hpp"
 

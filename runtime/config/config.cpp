@@ -436,9 +436,10 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
     if (node.admin.port != 0) ports["admin"] = node.admin;
     for (const auto& [key, address] : ports)
       if (!address.is_loopback() && std::ranges::count(public_keys, key) == 0)
-        from.fail("users", "missing, but anybody who reaches " + to_string(address) +
-                               " could read and change all data; set users (see docs/users.md), "
-                               "or anonymous = \"read\", \"write\" or \"operate\"");
+        from.fail("users",
+                  "missing, but anybody who reaches " + to_string(address) +
+                      " could read and change all data; set users (see docs/operate/security.md), "
+                      "or anonymous = \"read\", \"write\" or \"operate\"");
   }
 }
 

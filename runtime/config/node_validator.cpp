@@ -85,10 +85,10 @@ void node_validator::add_listener(const toml_reader& from, const node_config& no
   const bool is_public =
       std::find(public_keys_.begin(), public_keys_.end(), key) != public_keys_.end();
   if (!address.is_loopback() && node.tls.empty() && !insecure_ && !is_public)
-    from.fail(key,
-              to_string(address) +
-                  " is not a loopback address: set tls in each [[node]] (see docs/security.md), or "
-                  "insecure = true in [cluster] on a network that you trust");
+    from.fail(key, to_string(address) +
+                       " is not a loopback address: set tls in each [[node]] (see "
+                       "docs/operate/security.md), or insecure = true in [cluster] on a network "
+                       "that you trust");
   listeners_.push_back({node.name, key, address});
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 /// Converts Cap'n Proto structs to and from JSON, for the HTTP API and the CLI. from_json() accepts
-/// what to_json() writes, and restores the same values. docs/operations.md describes the format.
+/// what to_json() writes, and restores the same values. docs/reference/commands.md describes the
+/// format.
 ///
 /// capnp::JsonCodec is not used. Its version 0.9 decodes Unicode escapes wrongly, rounds 64-bit
 /// integers, and silently drops repeated fields and all but one member of a union.

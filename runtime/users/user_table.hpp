@@ -1,6 +1,6 @@
 #pragma once
 /// The users of a cluster and their rights: role-based access control with optional key prefixes.
-/// The module performs no I/O. docs/users.md describes the format of the users file.
+/// The module performs no I/O. docs/operate/security.md describes the format of the users file.
 ///
 /// A secret consists of 256 random bits, and the table stores only the secret's SHA-256 hash. A
 /// deliberately slow hash such as bcrypt adds nothing for such secrets, and would let clients stall

@@ -1,4 +1,4 @@
-// Keeps names, comments and documentation in the standard terms of docs/glossary.md.
+// Keeps names, comments and documentation in the standard terms of docs/reference/glossary.md.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gmock/gmock.h>
@@ -135,7 +135,7 @@ TEST(RetiredWords, DoNotOccur) {
       each_line(file.text, [&](std::string_view line, std::size_t number) {
         for (const auto& word : retired_words_in(line))
           ADD_FAILURE() << place(file, number) << ": write \"" << retired_words.at(word)
-                        << "\" instead of \"" << word << "\" (docs/glossary.md)";
+                        << "\" instead of \"" << word << "\" (docs/reference/glossary.md)";
       });
     }
 }

@@ -5,7 +5,7 @@
 /// down if more than half of the nodes with a recent result report the backend as down. The server
 /// speaks UDP and TCP (RFC 1035, RFC 7766).
 ///
-/// apps/balance is a complete example, and docs/dns.md describes the behaviour. Link with
+/// apps/balance is a complete example, and docs/patterns/dns.md describes the behaviour. Link with
 /// `understudy::app`.
 
 #include <understudy/actor.hpp>

@@ -23,7 +23,8 @@ std::string join_member_names(const role_base& self, const std::set<node_id>& no
 std::string quorum_loss_text(const role_base& self, const std::set<node_id>& recovering) {
   return self.group().name + " has lost its quorum: " + join_member_names(self, recovering) +
          ", a majority, lost their disks or unsynced writes. Restore these disks. If the disks "
-         "are permanently lost, run `recover` on a node that has the data (docs/recovery.md)";
+         "are permanently lost, run `recover` on a node that has the data "
+         "(docs/operate/recovery.md)";
 }
 
 }  // namespace

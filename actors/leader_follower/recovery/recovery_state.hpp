@@ -17,7 +17,7 @@
 ///    `recovering`, as does a replica with corrupted files. A recovering replica receives the log,
 ///    but does not count toward any quorum. The leader lets the replica count again once the
 ///    replica has caught up and enough other voters have confirmed the leadership
-///    (docs/leader-follower.md). Each new directory has a random disk id, so that messages sent
+///    (docs/operate/recovery.md). Each new directory has a random disk id, so that messages sent
 ///    before the loss can be recognized.
 /// 2. Power loss while the log is synced only at intervals. The replica may lose the entries that
 ///    it most recently acknowledged to the leader, but never a vote. The file records the machine's

@@ -13,7 +13,7 @@
 /// With acknowledgement `async`, no client waits for replication, so the leader holds entries back
 /// and sends them to the followers together. The leader sends such entries every 2 ms, and the last
 /// entries of a burst after 4 ms. The measured gain is 8 to 16% more writes with 11 to 19% less CPU
-/// time; see the table "What made writes faster" in docs/internals/measurements.md.
+/// time; see "Benchmarks" in docs/internals/testing.md.
 
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-/// Renders the response of GET /api/v1/cluster. docs/dashboard.md describes the fields. The module
-/// performs no I/O.
+/// Renders the response of GET /api/v1/cluster. docs/reference/commands.md lists the fields. The
+/// module performs no I/O.
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #pragma once
-/// The option `--join` of the subcommand `run`, and the subcommand `nodes token`. docs/joining.md
-/// describes both.
+/// The option `--join` of the subcommand `run`, and the subcommand `nodes token`.
+/// docs/operate/scaling.md describes both.
 
 #include <understudy/config.hpp>
 

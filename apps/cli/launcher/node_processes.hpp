@@ -1,6 +1,6 @@
 #pragma once
 /// The option `--processes` of the subcommand `run`, which runs several node processes on one
-/// machine. docs/processes.md describes the option.
+/// machine. docs/operate/scaling.md describes the option.
 ///
 /// The launcher starts each process with the original command line and the process's index. Process
 /// 0 is the node that the command line describes. Process i is the node NAME-i, which joins the

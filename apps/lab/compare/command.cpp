@@ -192,9 +192,9 @@ void write_output(const std::string& file, const std::string& content) {
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
   command.add_option("--config", args->config,
-                     "TOML file with nodes, clients and faults (docs/lab.md)");
-  auto* plan = command.add_option("--plan", args->plan,
-                                  "Run only the fault plan in this TOML file (docs/faults.md)");
+                     "TOML file with nodes, clients and faults (docs/start/lab.md)");
+  auto* plan = command.add_option(
+      "--plan", args->plan, "Run only the fault plan in this TOML file (docs/write/testing.md)");
   command
       .add_option("--faults", args->faults,
                   "Built-in fault plans to run (default: all except grow and replace-node)")

@@ -1,4 +1,4 @@
-# The defaults run kv. docs/deploy.md shows the values for another program.
+# The defaults run kv. docs/operate/deploy.md shows the values for another program.
 
 image:
   # Name your registry. Without a registry, a node would pull whatever image has this name on Docker Hub.
@@ -11,7 +11,7 @@ imagePullSecrets: []
 program: kv
 extraArgs: []
 
-# The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/deploy.md).
+# The number of nodes. Before you lower the number, remove the last nodes from the cluster (see docs/operate/deploy.md).
 replicas: 3
 # The number of pods that start the cluster. The other pods join. The number cannot change after the installation.
 founders: 3

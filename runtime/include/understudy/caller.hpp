@@ -131,7 +131,7 @@ class watch_handle {
 /// The functions that call and watch the receivers of a cluster. No function waits.
 ///
 /// A call is retried across failovers until the request timeout, and is executed at most once.
-/// For a client outside the cluster, docs/client.md states the limits of this guarantee.
+/// For a client outside the cluster, docs/write/client.md states the limits of this guarantee.
 /// Concurrent calls execute in any order.
 class caller {
  public:

@@ -5,7 +5,7 @@
 /// verify linearizability, session guarantees, the survival of acknowledged writes and the
 /// convergence of replicas. The checkers use no actors and also accept histories of other systems.
 ///
-/// docs/checkers.md has examples. Link with `understudy::checkers`.
+/// docs/write/testing.md has examples. Link with `understudy::checkers`.
 
 #include "runtime/checkers/history/history.hpp"        // IWYU pragma: export
 #include "runtime/checkers/history/history_file.hpp"   // IWYU pragma: export

@@ -2,7 +2,7 @@
 /// The configuration of a cluster, read from one TOML file that is identical on every node.
 ///
 /// The parser is strict: an unknown key or an invalid value is an error. Each error is one line of
-/// the form `file:line: key: problem`. docs/configuration.md lists all keys.
+/// the form `file:line: key: problem`. docs/reference/configuration.md lists all keys.
 
 #include <understudy/error.hpp>
 

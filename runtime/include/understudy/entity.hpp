@@ -15,7 +15,7 @@
 ///   bank.add<account>("account");
 /// @endcode
 ///
-/// docs/entities.md describes the model and its guarantees under each replication pattern.
+/// docs/write/entities.md describes the model and its guarantees under each replication pattern.
 
 #include <understudy/lists.hpp>  // IWYU pragma: export
 #include <understudy/ref.hpp>

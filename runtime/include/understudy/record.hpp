@@ -10,8 +10,9 @@
 /// returns.
 ///
 /// Limits: the changes, the reply and the open records of a request are counted while the handler
-/// builds them (docs/limits.md). At a limit, the functions of this header and the setters of a
-/// Builder throw `rejected`. The request then fails, even if the handler catches the exception.
+/// builds them (docs/operate/limits.md). At a limit, the functions of this header and the setters
+/// of a Builder throw `rejected`. The request then fails, even if the handler catches the
+/// exception.
 
 #include "runtime/service/partition.hpp"       // IWYU pragma: export
 #include "runtime/storage/state/key_hash.hpp"  // IWYU pragma: export

@@ -1,5 +1,5 @@
 #pragma once
-/// Pure functions that interpret the responses of the HTTP API (docs/operations.md).
+/// Pure functions that interpret the responses of the HTTP API (docs/reference/commands.md).
 
 #include "runtime/net/http/message.hpp"
 #include "runtime/service/outcome.hpp"

@@ -247,7 +247,7 @@ TEST_P(ElasticRecovery, RestoresADroppedServiceWhoseMajorityWasRemoved) {
   ASSERT_EQ(run.settle(), "");
   run.upgrade_all(true);
   EXPECT_THAT(metadata::plan_moves(*run.operations.view(), {}).pause_reason,
-              HasSubstr("docs/recovery.md"));
+              HasSubstr("docs/operate/recovery.md"));
   EXPECT_THAT(run.recover("a", {"b", "c"}), HasSubstr("counter continues on a."));
   ASSERT_EQ(run.settle(), "");
   EXPECT_EQ(increment_numbered(run.client("e"), 2), numbered_counters);

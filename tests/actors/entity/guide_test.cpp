@@ -1,4 +1,5 @@
-// The example of docs/entities.md. page_test.sh checks that the code on the page matches this file.
+// The example of docs/write/entities.md. examples_test.sh checks that the pages quote this file
+// correctly.
 #include <understudy/alone.hpp>
 #include <understudy/app.hpp>
 #include <understudy/testing.hpp>

@@ -1,5 +1,5 @@
 @0xd82b6f4a9c13e705;
-# The schema of the example in docs/entities.md.
+# The schema of the example in docs/write/entities.md.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("shop");

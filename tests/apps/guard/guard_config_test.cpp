@@ -97,8 +97,8 @@ TEST(GuardConfig, ReportsEachErrorInOneLineWithFileLineAndKey) {
        "fails; the third may be a witness"},
       {config_with("127.0.0.1:7102", "10.0.0.2:7102"),
        "guard.toml:16: node.address: 10.0.0.2:7102 is not a loopback address: set tls in each "
-       "[[node]] (see docs/security.md), or insecure = true in [cluster] on a network that you "
-       "trust"},
+       "[[node]] (see docs/operate/security.md), or insecure = true in [cluster] on a network that "
+       "you trust"},
   };
   for (const auto& [text, line] : cases) EXPECT_EQ(error_of(text), line);
 }

@@ -330,14 +330,16 @@ TEST(ConfigError, RequiresTlsOnAllNodesOrNone) {
 }
 
 TEST(ConfigError, RejectsNonLoopbackAddressesUnlessInsecure) {
-  EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\naddress = \"10.0.0.1:7101\"\ndata = \"a\"\n"),
-            "demo.toml:6: node.address: 10.0.0.1:7101 is not a loopback address: set tls in each "
-            "[[node]] (see docs/security.md), or insecure = true in [cluster] on a network that "
-            "you trust");
+  EXPECT_EQ(
+      after_cluster("[[node]]\nname = \"a\"\naddress = \"10.0.0.1:7101\"\ndata = \"a\"\n"),
+      "demo.toml:6: node.address: 10.0.0.1:7101 is not a loopback address: set tls in each "
+      "[[node]] (see docs/operate/security.md), or insecure = true in [cluster] on a network that "
+      "you trust");
   EXPECT_EQ(
       after_node("redis = \"0.0.0.0:6379\"\n"),
       "demo.toml:8: node.redis: 0.0.0.0:6379 is not a loopback address: set tls in each [[node]] "
-      "(see docs/security.md), or insecure = true in [cluster] on a network that you trust");
+      "(see docs/operate/security.md), or insecure = true in [cluster] on a network that you "
+      "trust");
 }
 
 TEST(ConfigError, RejectsWildcardOrMalformedNodeAddress) {

@@ -1,4 +1,4 @@
-"""Installs the Helm chart into a real control plane, and follows the section "Kubernetes" of docs/deploy.md."""
+"""Installs the Helm chart into a real control plane, and follows the section "Kubernetes" of docs/operate/deploy.md."""
 
 import collections
 import http.client

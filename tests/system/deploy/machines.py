@@ -1,4 +1,4 @@
-"""Boots three machines with systemd, and follows the section "Machines with systemd" of docs/deploy.md."""
+"""Boots three machines with systemd, and follows the section "Machines with systemd" of docs/operate/deploy.md."""
 
 import contextlib
 import os

@@ -59,10 +59,10 @@ def wait_until(what, condition, seconds=180):
 
 
 def manual(name):
-    """Returns the code block of docs/deploy.md that follows the comment `<!-- check: NAME -->`."""
-    page = (SOURCE / "docs/deploy.md").read_text()
+    """Returns the code block of docs/operate/deploy.md that follows the comment `<!-- check: NAME -->`."""
+    page = (SOURCE / "docs/operate/deploy.md").read_text()
     block = re.search(rf"<!-- check: {re.escape(name)} -->\n```\w*\n(.*?)```", page, re.DOTALL)
-    expect(block, f"docs/deploy.md has no block '{name}'")
+    expect(block, f"docs/operate/deploy.md has no block '{name}'")
     return block[1]
 
 

@@ -1,5 +1,5 @@
-// Runs the recipes of docs/upgrades.md and docs/recovery.md, and the other recipes for lost nodes
-// and disks, with real processes.
+// Runs the recipes of docs/operate/upgrades.md and docs/operate/recovery.md, and the other recipes
+// for lost nodes and disks, with real processes.
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/scoped_variable.hpp"
@@ -110,7 +110,7 @@ class operated_cluster : public process_cluster {
   bool tls_ = false;
 };
 
-// -- docs/upgrades.md
+// -- docs/operate/upgrades.md
 
 class RollingUpdate : public testing::TestWithParam<std::string> {};
 
@@ -227,7 +227,7 @@ TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
   EXPECT_TRUE(counts_to("Get", "7"));
 }
 
-// -- docs/recovery.md
+// -- docs/operate/recovery.md
 
 TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {
   operated_cluster cluster{raft};

@@ -11,7 +11,8 @@ understudy_test(cluster_test LABEL sim FOLDER cluster LINK ${simulated} courier_
 understudy_test(health_table_test LABEL unit FOLDER dns LINK understudy::actors)
 understudy_test(entity_test LABEL sim FOLDER entity LINK ${simulated} courier_schemas COST 30)
 understudy_test(health_test LABEL unit FOLDER health LINK understudy::actors understudy::manual_node)
-understudy_test(http_test LABEL unit FOLDER http LINK understudy::app understudy::processes runtime_test_schemas)
+understudy_test(http_test LABEL unit FOLDER http LINK understudy::app understudy::processes runtime_test_schemas
+                json_test_schemas)
 understudy_test(leader_follower_test LABEL unit FOLDER leader_follower
                 LINK understudy::testkit understudy::manual_node raft_test_schemas)
 understudy_test(leader_follower_sim_test LABEL sim FOLDER leader_follower/simulated

@@ -83,7 +83,8 @@ class node_announcer final : public node_actor {
     own.membership = known->membership;
     own.key_hash = known->key_hash;
     own.missing_groups = known->missing_groups;
-    if (own == *known && local_.priority == raft::rules::priority_of(own.id, view->priorities)) return;
+    if (own == *known && local_.priority == raft::rules::priority_of(own.id, view->priorities))
+      return;
     send([own, priority = local_.priority](
              auto command) { write_node(own, priority, command.initUpdateNode()); },
          [this](const result<std::string>& reply) {

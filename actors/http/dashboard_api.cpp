@@ -1,7 +1,7 @@
 #include "actors/http/dashboard_api.hpp"
 
-#include "actors/http/admin_responses.hpp"
 #include "actors/embedded_web_file.hpp"
+#include "actors/http/admin_responses.hpp"
 #include "actors/status/dashboard/cluster_json.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 

@@ -61,7 +61,7 @@ service_config stopped_node::metadata_settings() {
 }
 
 raft::stopped_replica stopped_node::replica_of(const service_config& settings,
-                                         std::uint32_t partition) const {
+                                               std::uint32_t partition) const {
   return {.storage = ports_.disk,
           .random = ports_.random,
           .log = ports_.log,
@@ -78,8 +78,8 @@ result<cluster_view> stopped_node::stored_view() const {
 }
 
 result<raft::replica_inventory> stopped_node::inspect_raft_replica(const cluster_view& view,
-                                                             const service_config& settings,
-                                                             std::uint32_t partition) const {
+                                                                   const service_config& settings,
+                                                                   std::uint32_t partition) const {
   const auto replica = replica_of(settings, partition);
   const auto state = inspect_replica_directory(storage(), parent_of(replica.directory));
   if (!state) return state.error();
@@ -93,9 +93,9 @@ result<raft::replica_inventory> stopped_node::inspect_raft_replica(const cluster
                        settings, partition);
 }
 
-result<std::string> stopped_node::describe_raft_replica(const service_config& settings,
-                                                        std::uint32_t partition,
-                                                        const raft::replica_inventory& found) const {
+result<std::string> stopped_node::describe_raft_replica(
+    const service_config& settings, std::uint32_t partition,
+    const raft::replica_inventory& found) const {
   const auto group = group_name(settings.name, {partition, settings.partitions});
   if (config_.find_node(name_)->priority == 0)
     return failure{errc::invalid_input, name_ + " has priority = 0 and would never lead " +

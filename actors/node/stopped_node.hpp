@@ -35,8 +35,8 @@ class stopped_node {
   /// Returns the contents of a Raft replica. A replica that `view` does not assign to the node is
   /// empty. Fails if the replica is damaged.
   result<raft::replica_inventory> inspect_raft_replica(const cluster_view& view,
-                                                 const service_config& settings,
-                                                 std::uint32_t partition) const;
+                                                       const service_config& settings,
+                                                       std::uint32_t partition) const;
   /// Returns the sentences that tell the operator what remains if the replica `found` becomes the
   /// only member. Fails if the replica is a witness, is incomplete or may not lead.
   result<std::string> describe_raft_replica(const service_config& settings, std::uint32_t partition,

@@ -22,19 +22,20 @@ void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
 }
 
 raft::group make_raft_group(const node_context& node, const replica_environment& environment,
-                      const service& definition, const service_config& settings,
-                      const partition_id& partition) {
-  raft::group made{.service = definition,
-             .partition = partition,
-             .monitor = node.registry->find(monitor_key()),
-             .limits = limits_of(*environment.config, settings),
-             .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
-                             settings.clock_drift_ppm},
-             .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
-             .existing = environment.config->existing,
-             .is_only_service =
-                 environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
-             .on_commit = environment.on_commit};
+                            const service& definition, const service_config& settings,
+                            const partition_id& partition) {
+  raft::group made{
+      .service = definition,
+      .partition = partition,
+      .monitor = node.registry->find(monitor_key()),
+      .limits = limits_of(*environment.config, settings),
+      .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
+                      settings.clock_drift_ppm},
+      .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
+      .existing = environment.config->existing,
+      .is_only_service =
+          environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
+      .on_commit = environment.on_commit};
   for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
   fit_to_memory(node, made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
@@ -42,7 +43,8 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
 }
 
 /// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
-caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node, raft::group made) {
+caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node,
+                                  raft::group made) {
   made.limits.log.segment_bytes = 256u << 10;
   made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
   made.on_commit = {};
@@ -54,7 +56,8 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                                             const service& definition,
                                             const service_config& settings,
                                             const partition_id& partition) {
-  const auto limits = raft::partition_limits(limits_of(*environment.config, settings), partition.count);
+  const auto limits =
+      raft::partition_limits(limits_of(*environment.config, settings), partition.count);
   const auto& traits = traits_of(settings.replication);
   return {.service = definition,
           .partition = partition,

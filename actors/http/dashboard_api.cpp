@@ -24,13 +24,13 @@ struct web_file {
   const char* content_type;
 };
 constexpr web_file web_files[] = {
-    {"/", "dashboard/web/index.html", "text/html"},
-    {"/api/dashboard/dashboard.css", "dashboard/web/dashboard.css", "text/css"},
-    {"/api/dashboard/dashboard.js", "dashboard/web/dashboard.js", "text/javascript"},
-    {"/api/dashboard/dom.js", "dashboard/web/dom.js", "text/javascript"},
-    {"/api/dashboard/grid.js", "dashboard/web/grid.js", "text/javascript"},
-    {"/api/dashboard/history.js", "dashboard/web/history.js", "text/javascript"},
-    {"/api/dashboard/tools.js", "dashboard/web/tools.js", "text/javascript"},
+    {"/", "status/dashboard/web/index.html", "text/html"},
+    {"/api/dashboard/dashboard.css", "status/dashboard/web/dashboard.css", "text/css"},
+    {"/api/dashboard/dashboard.js", "status/dashboard/web/dashboard.js", "text/javascript"},
+    {"/api/dashboard/dom.js", "status/dashboard/web/dom.js", "text/javascript"},
+    {"/api/dashboard/grid.js", "status/dashboard/web/grid.js", "text/javascript"},
+    {"/api/dashboard/history.js", "status/dashboard/web/history.js", "text/javascript"},
+    {"/api/dashboard/tools.js", "status/dashboard/web/tools.js", "text/javascript"},
     {"/api/dashboard/chart.js", UNDERSTUDY_CHART_JS, "text/javascript"}};
 
 }  // namespace

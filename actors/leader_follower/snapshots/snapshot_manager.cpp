@@ -334,7 +334,8 @@ void snapshot_manager::on_finalized() {
   compact();
 }
 
-void snapshot_manager::abort(const failure& error) {
+/// Takes a copy of `error`, which may belong to the writer that this function destroys.
+void snapshot_manager::abort(failure error) {
   if (stored() != nullptr && error.code == errc::corrupted) throw state_failure{error};
   ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
   phase_ = phase::idle;

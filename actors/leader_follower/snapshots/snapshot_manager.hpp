@@ -96,7 +96,7 @@ class snapshot_manager {
   void on_chunk_written();
   void finalize();
   void on_finalized();
-  void abort(const failure& error);
+  void abort(failure error);
   void schedule_retention_check();
   void compact();
 

@@ -159,7 +159,9 @@ TEST_F(Telemetry, TakesEventsFromTheLogAndBoundsEachKind) {
   };
   const auto next = std::make_shared<counting_sink>();
   const auto sink = make_recording_sink(next, recorder);
-  sink->write(severity::event, std::string(511, 'x') + "\xc3\xa9");
+  std::string long_text(511, 'x');
+  long_text += "\xc3\xa9";
+  sink->write(severity::event, long_text);
   sink->write(severity::info, "link_up");
   sink->write(severity::warning, "child_restarts", {{"child", "admin"}, {"reason", "crashed"}});
   for (int i = 0; i < 1000; ++i) sink->write(severity::info, "a is leader", {{"event", "leader"}});

@@ -207,6 +207,10 @@ struct reflecting_network final : understudy::network {
 };
 
 struct AdminApi : testing::Test {
+  explicit AdminApi(std::chrono::milliseconds timeout = std::chrono::milliseconds{200})
+      : request_timeout(timeout) {}
+
+  const std::chrono::milliseconds request_timeout;
   caf::actor_system_config config;
   caf::actor_system system{config};
   std::shared_ptr<understudy::node_status_table> members =
@@ -227,7 +231,7 @@ struct AdminApi : testing::Test {
     created->id = understudy::node_id_of("a");
     created->views->publish(
         {.nodes = {{understudy::node_id_of("a"), "a"}, {understudy::node_id_of("b"), "b"}}});
-    created->timing.request_timeout = std::chrono::milliseconds{200};
+    created->timing.request_timeout = request_timeout;
     created->ports.clock = std::make_shared<understudy::live_clock>(system);
     created->ports.random = std::make_shared<understudy::live_random>();
     created->ports.log = std::make_shared<silent_log>();

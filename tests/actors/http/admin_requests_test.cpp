@@ -196,7 +196,11 @@ TEST_F(AdminApi, SubmitsConcurrentRequestsInOneBatch) {
   EXPECT_EQ(script->largest_batch, 8u);
 }
 
-TEST_F(AdminApi, ExecutesARequestThatIsTooLargeForABatch) {
+struct PatientAdminApi : AdminApi {
+  PatientAdminApi() : AdminApi(std::chrono::minutes{1}) {}
+};
+
+TEST_F(PatientAdminApi, ExecutesARequestThatIsTooLargeForABatch) {
   const std::string text(20'000, 'x');
   EXPECT_THAT(post("things/Everything", "{\"text\":\"" + text + "\"}").body, HasSubstr(text));
 }

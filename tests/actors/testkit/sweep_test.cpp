@@ -109,7 +109,8 @@ TEST(Sweep, RunsEverySeedOfAPassingScenario) {
   std::vector<std::uint64_t> seeds;
   sweep({.seed = 3, .fault_duration = 1s}, 4,
         [&](const cluster_options& options) { seeds.push_back(options.seed); });
-  EXPECT_EQ(seeds.size(), sim::number_from_environment("UNDERSTUDY_SEED") ? 1u : 4u);
+  const auto count = sim::number_from_environment("UNDERSTUDY_SEEDS").value_or(4);
+  EXPECT_EQ(seeds.size(), sim::number_from_environment("UNDERSTUDY_SEED") ? 1u : count);
 }
 
 TEST(Sweep, PlaysThePlanOfItsSeed) {

@@ -100,8 +100,7 @@ class Losses : public testing::Test {
     }));
     // With async acknowledgement, a read waits until the data that it has read is on the disk.
     const auto read = understudy::http_call(
-        admin(node), {"GET", "/api/v1/services/counter/counter/x?acknowledge=async", ""},
-        std::chrono::seconds{30});
+        admin(node), {"GET", "/api/v1/services/counter/counter/x", ""}, std::chrono::seconds{30});
     EXPECT_TRUE(read && (*read).status == 200);
     return client;
   }

@@ -25,6 +25,8 @@ foreach(page README start/first-service start/lab write/testing patterns/active-
            COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
   set_tests_properties(docs_${name}_test PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
+# The page's lease lasts 60 ms, so the load of other tests would cause a failover.
+set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)
 
 # package_test installs the package, and builds the starter project against it.
 add_test(NAME docs_examples_test

@@ -19,7 +19,7 @@
 /// - After a failed write or sync of the redo log, or a failed checkpoint, the files are neither
 ///   appended to nor emptied. The next opening of a log replays and deletes the files.
 ///
-/// All public functions are thread-safe. The design follows the redo log of Apache BookKeeper.
+/// All public functions are thread-safe. The design follows the journal of Apache BookKeeper.
 
 #include "runtime/caf/systems.hpp"
 #include "runtime/ports/ports.hpp"

@@ -8,6 +8,7 @@
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
 
+#include <algorithm>
 #include <ctime>
 #include <deque>
 #include <map>
@@ -44,6 +45,8 @@ class tls_acceptor::worker {
   struct pending {
     tls_connection connection;
     std::string peer;
+    /// Shared by the unfinished connections of one IP address, which use_count() thus counts.
+    std::shared_ptr<const void> source;
     time_point since = {};
     bool is_rejected = false;
     std::size_t discarded_bytes = 0;  ///< The input since the rejection.
@@ -124,9 +127,30 @@ class tls_acceptor::worker {
       const int on = 1;
       (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
       auto peer = peer_address_text(socket.get());
-      enter(silent_, {{std::move(socket), nullptr}, std::move(peer)}, EPOLLIN);
+      auto source = source_of(socket.get());
+      enter(silent_, {{std::move(socket), nullptr}, std::move(peer), std::move(source)}, EPOLLIN);
     }
     return watch(listener, listener_serial, EPOLLIN);
+  }
+
+  /// An IPv6 host can use any address of its /64 network, so only that prefix counts.
+  static std::string host_prefix_of(int socket) {
+    sockaddr_storage peer{};
+    socklen_t size = sizeof peer;
+    (void)::getpeername(socket, reinterpret_cast<sockaddr*>(&peer), &size);
+    if (peer.ss_family != AF_INET6)
+      return std::to_string(reinterpret_cast<const sockaddr_in*>(&peer)->sin_addr.s_addr);
+    const auto* address = &reinterpret_cast<const sockaddr_in6*>(&peer)->sin6_addr;
+    return {reinterpret_cast<const char*>(address), IN6_IS_ADDR_V4MAPPED(address) ? 16u : 8u};
+  }
+
+  std::shared_ptr<const void> source_of(int socket) {
+    const auto host = host_prefix_of(socket);
+    auto& known = sources_[host];
+    if (auto shared = known.lock()) return shared;
+    const std::shared_ptr<const void> created{this, [this, host](auto*) { sources_.erase(host); }};
+    known = created;
+    return created;
   }
 
   void on_event(std::uint64_t serial) {
@@ -163,24 +187,37 @@ class tls_acceptor::worker {
         const int descriptor = found->second.connection.socket.get();
         if (!advance(found->second) || !watch(descriptor, found->first, EPOLLIN))
           begun_.erase(found);
-      } else if (const bool had_room = begun_.size() < begun_max_;
-                 !waiting_.empty() && (had_room || displace_begun())) {
-        auto client = std::move(waiting_.extract(std::prev(waiting_.end())).mapped());
-        if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
-        if (had_room) full_since_ = start;
-      } else {
+      } else if (!begin_handshake(start)) {
         return;
       }
       budget_.charge(start, start + (thread_cpu_time() - used_before));
     }
   }
 
-  /// Closes the oldest begun handshake for the newest waiting client, and returns true on success.
+  /// Begins the handshake of the newest waiting client whose address has the fewest unfinished
+  /// connections. Returns false if no client waits, or if there is no room.
+  bool begin_handshake(time_point start) {
+    const auto next =
+        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {},
+                                 [](auto& each) { return each.second.source.use_count(); });
+    const bool had_room = begun_.size() < begun_max_;
+    if (waiting_.empty() || !(had_room || displace_begun(next->second))) return false;
+    auto client = std::move(waiting_.extract(next->first).mapped());
+    if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
+    if (had_room) full_since_ = start;
+    return true;
+  }
+
+  /// Closes the oldest begun handshake for the waiting client `next`, and returns true on success.
   /// Clients that stall must not block the port, but a slow machine that opens thousands of
   /// connections must not displace its own handshakes. Displacing is therefore slow, and only for
-  /// clients that arrived after `begun_` had filled up.
-  bool displace_begun() {
-    if (waiting_.rbegin()->second.since < full_since_ || now() - displaced_at_ < retry_interval)
+  /// clients that arrived after `begun_` had filled up, or whose address differs from that of an
+  /// overdue handshake.
+  bool displace_begun(const pending& next) {
+    const bool is_stalled_by_other =
+        next.source != begun_.begin()->second.source && is_overdue(begun_, begun_grace_period);
+    if ((next.since < full_since_ && !is_stalled_by_other) ||
+        now() - displaced_at_ < retry_interval)
       return false;
     evict_oldest(begun_);
     displaced_at_ = now();
@@ -282,6 +319,7 @@ class tls_acceptor::worker {
                                       tls_channel::handshake_memory_bytes);
   const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
+  std::map<std::string, std::weak_ptr<const void>> sources_;  ///< Must outlive the queues.
   queue silent_;   ///< The connections that have sent nothing yet, and the rejected connections.
   queue waiting_;  ///< The connections whose first bytes wait in the kernel for the budget.
   queue begun_;    ///< The connections that have OpenSSL's state.

@@ -5,8 +5,10 @@
 ///
 /// Bounds:
 /// - Handshakes take at most a quarter of one core (handshake_budget.hpp). Begun handshakes go
-///   first. New handshakes are served newest first (LIFO), because under overload the
-///   clients of the oldest handshakes are about to give up. A client that has left costs nothing.
+///   first. Of the new handshakes, the IP address with the fewest unfinished connections goes
+///   first, so a flood delays only the clients that share its address. Equals are served newest
+///   first (LIFO), because under overload the clients of the oldest handshakes are about to give
+///   up. A client that has left costs nothing.
 /// - A client has 5 s for its first bytes and 5 s for the rest. The client waits at most 60 s for
 ///   its turn, and meanwhile holds no memory of the process.
 /// - Only begun handshakes hold OpenSSL's state: as many as fit into

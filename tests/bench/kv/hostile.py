@@ -132,8 +132,8 @@ class Cluster:
         with contextlib.closing(Http(self, node, "ann")) as client:
             return attempt(lambda: client.start(path).read())
 
-    def connect(self, port, node, uses_tls=True):
-        plain = socket.create_connection(("127.0.0.1", port + NODES[node]), timeout=TIMEOUT)
+    def connect(self, port, node, uses_tls=True, source=None):
+        plain = socket.create_connection(("127.0.0.1", port + NODES[node]), TIMEOUT, source and (source, 0))
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return self.tls.wrap_socket(plain, server_hostname="127.0.0.1") if uses_tls else plain
 
@@ -245,10 +245,10 @@ def multi_replies(cluster):
 
 
 def flood_handshakes(cluster, hello):
-    """Sends `hello` on 1,024 connections to each client port, and returns the sockets."""
+    """Sends `hello` on 1,024 connections to each client port, from an address of its own. Returns the sockets."""
     sockets = []
     for port in [REDIS, ADMIN] * 1024:
-        sockets.append(cluster.hold(cluster.connect(port, cluster.target, uses_tls=False)))
+        sockets.append(cluster.hold(cluster.connect(port, cluster.target, uses_tls=False, source="127.0.0.2")))
         sockets[-1].sendall(hello)
     return sockets
 

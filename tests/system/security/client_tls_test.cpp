@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <arpa/inet.h>
+#include <csignal>
 #include <cstdlib>
 #include <list>
 #include <poll.h>
@@ -175,6 +177,32 @@ TEST(ClientTls, BoundsAndExpiresUnfinishedHandshakes) {
     }
     ASSERT_LT(cluster.resident_kib("a"), before_kib + 200'000);
   }
+}
+
+TEST(ClientTls, ServesAClientBeforeTheFloodFromAnotherAddress) {
+  const auto count = flood_size(1200);
+  const secure_cluster cluster{{"a"}, "", "memory_max = \"256MiB\"\n"};
+  std::string hello;
+  const tls_channel channel{cluster.anonymous, "127.0.0.1", hello};
+  std::vector<owned_socket> flood;
+  const owned_socket client{::socket(AF_INET, SOCK_STREAM, 0)};
+  sockaddr_in address{AF_INET, 0, {::inet_addr("127.0.0.2")}, {}};
+  ASSERT_EQ(::bind(client.get(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+  address = {AF_INET, htons(cluster.redis_port("a")), {::inet_addr("127.0.0.1")}, {}};
+  cluster.signal("a", SIGSTOP);  // Otherwise the client might arrive last for a moment.
+  for (std::size_t i = 0; i < count; ++i) {
+    send_raw(flood.emplace_back(connect_to_port(cluster.redis_port("a"))), hello);
+    if (i != count / 3) continue;
+    EXPECT_EQ(::connect(client.get(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+    send_raw(client, hello);
+  }
+  cluster.signal("a", SIGCONT);
+  EXPECT_THAT(receive_raw(client), StartsWith("\x16")) << "the server's hello";
+  const auto is_answered = [](const owned_socket& each) {
+    char first = 0;
+    return ::recv(each.get(), &first, 1, MSG_DONTWAIT) >= 0;
+  };
+  EXPECT_LT(2 * std::ranges::count_if(flood, is_answered), std::ssize(flood));
 }
 
 // hashicorp/consul#7159: unfinished handshakes took so much memory that all writes failed.

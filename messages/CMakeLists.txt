@@ -1,6 +1,6 @@
 understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp leader_follower.capnp
                    active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp singleton.capnp
-                   members.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
+                   http.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
                    empty.capnp entity.capnp cluster.capnp)
 find_path(XXHASH_INCLUDE_DIR xxhash.h REQUIRED)
 find_library(XXHASH_LIBRARY xxhash REQUIRED)

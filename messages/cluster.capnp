@@ -18,6 +18,7 @@ struct ClusterNode {
   certificateName @9 :Text;
   keyHash @10 :Data;
   missingGroups @11 :List(Text);
+  isWitness @12 :Bool;
 }
 
 struct ClusterView {
@@ -91,29 +92,27 @@ struct MoveReports {         # Sent repeatedly by each node that takes part in a
 
 struct ClusterCommand {
   # A request to the controller. Every command is idempotent, because the sender repeats it.
-  nonce @0 :UInt64;
   union {
-    describe @1 :Void;       # Changes nothing.
-    join @2 :Join;
-    updateNode @3 :ClusterNode;  # Changes the addresses, zone, host, weight or priority of a node.
-    updateSettings @4 :Settings;
-    drain @5 :Text;          # The name of a node, as in the next two commands.
-    undrain @6 :Text;
-    remove @7 :Text;
-    addToken @8 :AddToken;
-    renewCertificate @9 :Renewal;
-    updateMissingGroups @10 :List(Text);  # The groups that the sender's program does not run.
-    updateUsers @11 :ClusterView.Users;
+    describe @0 :Void;       # Changes nothing.
+    join @1 :Join;
+    updateNode @2 :ClusterNode;  # Changes the addresses, zone, host, weight or priority of a node.
+    updateSettings @3 :Settings;
+    drain @4 :Text;          # The name of a node, as in the next two commands.
+    undrain @5 :Text;
+    remove @6 :Text;
+    addToken @7 :AddToken;
+    renewCertificate @8 :Renewal;
+    updateMissingGroups @9 :List(Text);  # The groups that the sender's program does not run.
+    updateUsers @10 :ClusterView.Users;
   }
 
   struct Join {
     node @0 :ClusterNode;
     replaces @1 :Bool;       # True if the node takes the name of an unreachable node.
-    isManual @2 :Bool;       # True if the operator adds the node to Raft groups with `members add`.
-    hosts @3 :List(Text);    # The DNS names and IP addresses for the certificate.
-    tokenSecret @4 :Data;
-    signingRequest @5 :Text;
-    attemptId @6 :UInt64;    # Distinguishes a repeated join from another node with the same name.
+    hosts @2 :List(Text);    # The DNS names and IP addresses for the certificate.
+    tokenSecret @3 :Data;
+    signingRequest @4 :Text;
+    attemptId @5 :UInt64;    # Distinguishes a repeated join from another node with the same name.
   }
 
   struct Settings {
@@ -139,13 +138,12 @@ struct ControllerRequest {
 }
 
 struct ClusterCommandReply {
-  nonce @0 :UInt64;
-  rejection @1 :Text;        # Empty if the command has succeeded.
-  text @2 :Text;             # The command's result, such as a certificate.
-  view @3 :Data;             # The committed view after the command.
-  reports @4 :List(MoveReport);  # For `describe`: the newest reports about the moves in progress.
-  unreachable @5 :List(Absence);  # For `describe`: the nodes that the controller does not hear.
-  pauseReason @6 :Text;      # For `describe`: why the controller starts no moves, or empty.
+  rejection @0 :Text;        # Empty if the command has succeeded.
+  text @1 :Text;             # The command's result, such as a certificate.
+  view @2 :Data;             # The committed view after the command.
+  reports @3 :List(MoveReport);  # For `describe`: the newest reports about the moves in progress.
+  unreachable @4 :List(Absence);  # For `describe`: the nodes that the controller does not hear.
+  pauseReason @5 :Text;      # For `describe`: why the controller starts no moves, or empty.
 
   struct Absence {
     node @0 :UInt64;

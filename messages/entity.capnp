@@ -118,21 +118,20 @@ struct OutboxReply {
 # -- Frames between nodes
 
 struct ActorRequest {
-  nonce @0 :UInt64;          # Identifies one start of the sending actor proxy.
-  id @1 :UInt64;             # Increases with each request of that gateway.
+  # The receiver drops duplicates by `start` and `id`, and replies with ActorReply.
+  start @0 :UInt64;          # Identifies one start of the sending actor proxy.
+  id @1 :UInt64;             # Increases with each request of that start.
   actor @2 :Text;
   type @3 :UInt64;
   body @4 :AnyPointer;
 }
 
 struct ActorReply {
-  nonce @0 :UInt64;
-  id @1 :UInt64;
   union {
-    reply @2 :Data;
-    rejection @3 :Text;      # The actor's handler rejected the request.
-    undelivered @4 :Text;    # The request did not reach a handler.
-    internalError @5 :Text;  # The handler threw another exception, and may have had an effect.
+    reply @0 :Data;
+    rejection @1 :Text;      # The actor's handler rejected the request.
+    undelivered @2 :Text;    # The request did not reach a handler.
+    internalError @3 :Text;  # The handler threw another exception, and may have had an effect.
   }
 }
 

@@ -105,13 +105,11 @@ struct ReadIndexReply {
 struct TransferRequest {
   # An operator's request to transfer leadership to `node`. Any node of the cluster may send it.
   node @0 :UInt64;
-  nonce @1 :UInt64;         # Echoed in the reply.
 }
 
 struct TransferReply {
-  nonce @0 :UInt64;
-  started @1 :Bool;            # True if the transfer has started. The transfer may still fail.
-  reason @2 :Text;              # If not started: the reason for the rejection.
+  started @0 :Bool;            # True if the transfer has started. The transfer may still fail.
+  reason @1 :Text;              # If not started: the reason for the rejection.
 }
 
 struct RecoveryStateRequest {
@@ -167,8 +165,7 @@ struct DurableMark {
 struct GroupMember {
   node @0 :UInt64;
   name @1 :Text;
-  address @2 :Text;
-  # The address for links between nodes, or empty. An address in the cluster view takes precedence.
+  reserved @2 :Text;
   kind @3 :UInt8;            # 1 voter, 2 learner, 3 witness, 4 learner that will become a witness.
 }
 

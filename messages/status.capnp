@@ -94,22 +94,21 @@ enum Role {
   leader @5;       # Raft and leader-leader.
   witness @6;      # Raft: a voter that stores no records.
   recovering @7;   # Raft: the replica has lost data, and does not count toward quorums yet.
-  removed @8;      # Raft: the node is no longer a member of the group.
 
-  opening @9;      # Multi-writer: the replica loads its log.
-  damaged @10;     # Multi-writer: the log is corrupted, and no peer with data is reachable yet.
-  catchingUp @11 $Json.name("catching up");
-  replica @12;     # Leaderless: the replica serves requests.
-  proxy @13;       # The node stores no replica of the partition, and forwards requests.
-  rejecting @14;   # Leaderless: too few replicas are available for the service's quorums.
+  opening @8;      # Multi-writer: the replica loads its log.
+  damaged @9;      # Multi-writer: the log is corrupted, and no peer with data is reachable yet.
+  catchingUp @10 $Json.name("catching up");
+  replica @11;     # Leaderless: the replica serves requests.
+  proxy @12;       # The node stores no replica of the partition, and forwards requests.
+  rejecting @13;   # Leaderless: too few replicas are available for the service's quorums.
 
-  active @15;      # Active-passive and stateless services.
-  passive @16;
-  ineligible @17;  # Active-passive: the node must not become active.
-  draining @18;    # Stateless services: the worker is shutting down.
+  active @14;      # Active-passive and stateless services.
+  passive @15;
+  ineligible @16;  # Active-passive: the node must not become active.
+  draining @17;    # Stateless services: the worker is shutting down.
 
-  joining @19;     # Multi-writer: a move copies the partition to this node.
-  retiring @20;    # Multi-writer: the replica hands over its entries before it is deleted.
+  joining @18;     # Multi-writer: a move copies the partition to this node.
+  retiring @19;    # Multi-writer: the replica hands over its entries before it is deleted.
 }
 
 struct ServiceStatus {
@@ -163,10 +162,9 @@ struct ServiceStatus {
   struct Member {
     name @0 :Text;
     kind @1 :Text;             # voter | learner | witness | learner (witness)
-    address @2 :Text;          # Empty if the address comes from the configuration file.
+    address @2 :Text;          # The address in the cluster view.
     priority @3 :UInt32 = 1;
-    # The leader election priority in the reporting node's configuration file. A member with
-    # priority 0 never leads.
+    # The leader election priority in the cluster view. A member with priority 0 never leads.
   }
 
   struct Replica {
@@ -183,6 +181,4 @@ struct ServiceStatus {
   }
 }
 
-struct StatusRequest {       # Sent to a replica, which replies with ServiceStatus.
-  nonce @0 :UInt64;
-}
+struct StatusRequest {}      # Sent to a replica, which replies with ServiceStatus.

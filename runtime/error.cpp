@@ -15,6 +15,7 @@ std::string to_string(errc code) {
     case errc::unreachable: return "unreachable";
     case errc::invalid_config: return "invalid_config";
     case errc::invalid_input: return "invalid_input";
+    case errc::timed_out: return "timed_out";
   }
   return "unknown";
 }

@@ -8,8 +8,6 @@
 
 #include <utility>
 
-#include "messages/request.capnp.h"
-
 namespace understudy {
 
 namespace {
@@ -19,69 +17,41 @@ using active_passive::selection;
 using active_passive::selection_changed;
 
 /// Selects this node for the virtual IPs exactly while the local replica leads the service. The
-/// actor watches the replica and sends selection_changed to the role supervisor of the virtual IP
-/// group. The node is not selected while the replica is down, because leadership may have moved.
-/// The actor resends the selection on every role_changed, to update a restarted role supervisor.
+/// actor sends selection_changed to the role supervisor of the virtual IP group, and repeats the
+/// message on every role_changed, to update a restarted role supervisor.
 class leader_watcher final : public node_actor {
  public:
-  leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group,
-                 duration interval)
+  leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group)
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
-        group_(std::move(group)),
-        interval_(interval),
-        selection_{false, "the replica of " + service_ + " is not running"} {
-    set_down_handler([this](const caf::down_msg& down) { on_down(down); });
+        group_(std::move(group)) {
+    select(this->node().leaders->find(replica_key(service_)));
   }
 
   const char* name() const override { return "leader watch"; }
 
-  void on_exit() override {
-    node_actor::on_exit();
-    replica_ = nullptr;
-  }
-
  protected:
   caf::behavior make_behavior() override {
-    register_as(actor_key_of("leader-watch/" + service_));
-    watch_replica();
-    dispatch_table table{{on<message::LeaderChanged>(
-        [this](message::LeaderChanged::Reader changed, const understudy::sender& from) {
-          if (replica_ && from.node == node().id && from.actor == replica_key(service_))
-            on_leader_changed({changed.getLeader()}, from.epoch);
-        })}};
-    return serve(std::move(table), {[this](const role_changed& change) {
-                   active_passive::update_role_metrics(*node().metrics, change);
-                   notify_supervisor();
-                 }});
+    node().leaders->subscribe(replica_key(service_), handle());
+    return serve({}, {[this](const partition_leader& current) {
+                        select(current);
+                        notify_supervisor();
+                      },
+                      [this](const role_changed& change) {
+                        active_passive::update_role_metrics(*node().metrics, change);
+                        notify_supervisor();
+                      }});
   }
 
  private:
-  void watch_replica() {
-    replica_ = node().registry->find(replica_key(service_));
-    if (!replica_) return after(interval_, [this] { watch_replica(); });
-    monitor(replica_);
-    (void)send_frame<message::WatchLeader>(
-        {node().id, replica_key(service_)}, {}, [](auto) {}, 4);
-  }
-
-  void on_down(const caf::down_msg& down) {
-    if (!replica_ || down.source != replica_.address()) return;
-    replica_ = nullptr;
-    selection_ = {false, "the replica of " + service_ + " is not running"};
-    notify_supervisor();
-    after(interval_, [this] { watch_replica(); });
-  }
-
-  void on_leader_changed(node_id leader, understudy::epoch epoch) {
-    const auto suffix = " leads " + service_ + ", epoch " + to_string(epoch);
-    if (leader == node().id)
+  void select(const partition_leader& current) {
+    const auto suffix = " leads " + service_ + ", epoch " + to_string(current.epoch);
+    if (current.leader == node().id)
       selection_ = {true, "this node" + suffix};
-    else if (leader.is_none())
+    else if (current.leader.is_none())
       selection_ = {false, "no leader of " + service_ + " is known"};
     else
-      selection_ = {false, node().name_of(leader) + suffix};
-    notify_supervisor();
+      selection_ = {false, node().name_of(current.leader) + suffix};
   }
 
   void notify_supervisor() {
@@ -91,9 +61,6 @@ class leader_watcher final : public node_actor {
 
   std::string service_;
   std::string group_;
-  duration interval_;
-  /// The local replica of the service, or null while the replica is not running.
-  caf::actor replica_;
   selection selection_;
 };
 
@@ -118,8 +85,8 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
   spec.children = {{.name = "leader watch",
                     .start =
                         [node, group, service](caf::actor_system& actors) {
-                          group->listener = actors.spawn<leader_watcher>(node, service, group->name,
-                                                                         group->timing.heartbeat);
+                          group->listener =
+                              actors.spawn<leader_watcher>(node, service, group->name);
                           return group->listener;
                         }},
                    {.name = "role supervisor", .start = [node, group](caf::actor_system& actors) {

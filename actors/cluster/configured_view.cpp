@@ -27,29 +27,17 @@ bool runs_group(const cluster_config& config, const std::string& name) {
 
 }  // namespace
 
-peer configured_peer(const node_config& node) {
-  const auto text_of = [](const endpoint& at) { return at.port == 0 ? "" : to_string(at); };
-  return {.id = node_id_of(node.name),
-          .name = node.name,
-          .address = text_of(node.address),
-          .admin = text_of(node.admin),
-          .zone = node.zone,
-          .host = node.host,
-          .weight = node.weight,
-          .certificate_name = node.certificate_name};
-}
-
 cluster_view configured_view(cluster_view base, const cluster_config& config) {
   ++base.version;
   base.settings = config.shared_settings;
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
-  base.is_provisional = config.has_metadata_group;
+  base.is_provisional = true;
   for (auto& each : base.nodes)
     if (const auto* settings = config.find_node(each.name)) each = configured_peer(*settings);
   for (const auto& each : config.nodes)
     if (each.priority != raft::rules::default_priority)
       base.priorities[node_id_of(each.name)] = each.priority;
-  if (config.has_metadata_group) add_placement(base, metadata_group_name, {});
+  add_placement(base, metadata_group_name, {});
   for (const auto& each : config.services) {
     if (each.replication == replication_pattern::none) continue;
     const bool is_raft = each.replication == replication_pattern::leader_follower;

@@ -3,12 +3,9 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/cluster/cluster_view.hpp"
+#include "runtime/cluster/node_contact.hpp"
 
 namespace understudy {
-
-/// Returns the description of `node` for the cluster view.
-peer configured_peer(const node_config& node);
 
 /// Returns the successor of `base`, a view that only names the nodes. The result adds the nodes'
 /// settings, and the initial placement of each replicated service, singleton and address group.

@@ -33,8 +33,7 @@ capnp::Data::Reader as_capnp_data(std::string_view bytes) {
 
 class controller final : public node_actor {
  public:
-  controller(caf::actor_config& config, node_ptr context, witness_names witnesses)
-      : node_actor(config, std::move(context)), witnesses_(std::move(witnesses)) {}
+  using node_actor::node_actor;
 
   const char* name() const override { return "controller"; }
 
@@ -68,8 +67,7 @@ class controller final : public node_actor {
 
  private:
   struct command {
-    understudy::address from;
-    std::uint64_t nonce = 0;
+    understudy::address from;  ///< Differs for each command, and stays the same in a repeat.
     frame request = {};
     result<std::string> outcome = std::string{};
   };
@@ -90,18 +88,13 @@ class controller final : public node_actor {
   // -- Input
 
   void enqueue(const frame& request, const understudy::sender& from) {
-    opened_frame opened{request};
-    const auto nonce = opened.body<message::ControllerRequest>().getCommand().getNonce();
-    const auto is_same = [&](const command& each) {
-      return each.nonce == nonce && each.from.node == from.node;
-    };
+    const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
     if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
       return reply(*known);
     if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
     if (waiting_.size() >= controller_commands_max) return;
     auto& added = waiting_.emplace_back();
     added.from = from.reply_address();
-    added.nonce = nonce;
     added.request = request;
     schedule_step();
   }
@@ -160,10 +153,9 @@ class controller final : public node_actor {
     auto changed = state;
     try {
       opened_frame opened{pending.request};
-      pending.outcome =
-          apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
-                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
-                         pending.from.node, witnesses_});
+      pending.outcome = apply_command(
+          changed, opened.body<message::ControllerRequest>().getCommand(),
+          {node().cluster, absent_nodes(state.view), node().cluster_time_ms(), pending.from.node});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }
@@ -262,7 +254,6 @@ class controller final : public node_actor {
   void reply(const command& finished) {
     if (!state_) return;
     (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
-      out.setNonce(finished.nonce);
       if (!finished.outcome) return out.setRejection(finished.outcome.error().text);
       out.setText(*finished.outcome);
       describe(out);
@@ -282,7 +273,6 @@ class controller final : public node_actor {
     }
   }
 
-  witness_names witnesses_;
   std::shared_ptr<service_client> client_;
   /// Receives the outcome of the request to the metadata group. Null if no request is pending.
   std::function<void(const outcome&)> on_outcome_;
@@ -301,11 +291,8 @@ class controller final : public node_actor {
 
 }  // namespace
 
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
-                            const cluster_config& cluster) {
-  witness_names witnesses;
-  for (const auto& each : cluster.services) witnesses[each.name] = each.witnesses;
-  return system.spawn<controller>(node, std::move(witnesses));
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node) {
+  return system.spawn<controller>(node);
 }
 
 frame make_view_update(node_id from, std::string_view view) {

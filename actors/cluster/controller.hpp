@@ -14,7 +14,6 @@
 /// ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of Redpanda.
 
 #include <understudy/actor.hpp>
-#include <understudy/config.hpp>
 
 #include "runtime/node/controller_client.hpp"
 
@@ -22,9 +21,7 @@
 
 namespace understudy::metadata {
 
-/// `cluster` is the node's configuration, from which the controller takes the services' witnesses.
-caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node,
-                            const cluster_config& cluster);
+caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node);
 
 /// Returns a ViewUpdate frame from the node `from` for a view agent. `view` is an encoded view.
 frame make_view_update(node_id from, std::string_view view);

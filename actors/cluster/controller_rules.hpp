@@ -30,7 +30,6 @@ struct command_context {
   absences absent;           ///< The nodes that the controller does not hear.
   std::int64_t time_ms = 0;  ///< The cluster's wall-clock time.
   node_id sender;            ///< The node that has sent the command.
-  witness_names witnesses = {};
 };
 
 /// Applies `command` to `state`, whose view already has the version that a change will get.

@@ -132,12 +132,10 @@ std::vector<std::string> forced_recovery::next_steps() const {
 status forced_recovery::make_sole_replica() const {
   auto view = node_.stored_view();
   if (!view) return view.error();
+  *view = metadata::view_of_sole_survivor(*view, view_of_file(config_), node_.id());
+  if (auto stored = store_view(node_.storage(), *view); !stored) return stored;
   auto groups = node_.services();
-  if (config_.has_metadata_group) {
-    *view = metadata::view_of_sole_survivor(*view, view_of_file(config_), node_.id());
-    if (auto stored = store_view(node_.storage(), *view); !stored) return stored;
-    groups.push_back(stopped_node::metadata_settings());
-  }
+  groups.push_back(stopped_node::metadata_settings());
   for (const auto& each : groups)
     if (each.replication == replication_pattern::leader_follower)
       for (std::uint32_t i = 0; i < each.partitions; ++i)

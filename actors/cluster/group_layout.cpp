@@ -90,7 +90,13 @@ group_layout::violations group_layout::violations_of(node_index node, std::uint3
 }
 
 bool group_layout::may_add(std::uint32_t partition, node_index node) const {
-  return nodes_[node].is_available() && std::ranges::count(replicas_[partition], node) == 0 &&
+  const auto& replicas = replicas_[partition];
+  if (has_user_data_ && nodes_[node].is_witness) {
+    // Every majority must include a replica that stores the records.
+    const auto is_witness = [this](node_index each) { return nodes_[each].is_witness; };
+    if (2 * std::ranges::count_if(replicas, is_witness) >= std::ssize(replicas)) return false;
+  }
+  return nodes_[node].is_available() && std::ranges::count(replicas, node) == 0 &&
          !group_.partitions[partition].involves(nodes_[node].id);
 }
 

@@ -1,10 +1,11 @@
 #include "actors/cluster/join_rules.hpp"
 
-#include "actors/cluster/manual_join.hpp"
+#include "actors/cluster/node_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/failure_domains.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
@@ -77,6 +78,22 @@ status check_replacement(const std::string& name, bool is_allowed, bool uses_tok
                         "node has lost its data, join with " +
                         (uses_token ? "a token from `nodes token --replace " + name + "`"
                                     : std::string{"--replace"}));
+}
+
+/// Checks the witnesses of `view`, to which `node` has just been added.
+status check_witnesses(const cluster_view& view, const peer& node) {
+  if (!node.is_witness) return done{};
+  if (!node.host.empty())
+    return join_rejection("a witness needs a machine of its own; omit --host");
+  if (auto problem = witness_problem(view); !problem.empty()) return join_rejection(problem);
+  auto active = view.nodes;
+  std::erase_if(active,
+                [](const peer& each) { return each.membership != node_membership::active; });
+  const auto witnesses = static_cast<std::size_t>(std::ranges::count_if(active, &peer::is_witness));
+  if (2 * witnesses <= count_failure_domains(active).hosts) return done{};
+  return join_rejection(
+      "most nodes would be witnesses, which store no records; join a node without --witness, or "
+      "remove a witness first");
 }
 
 /// Adds `node` to `view`, or replaces the node of the same name.
@@ -154,10 +171,6 @@ result<std::string> join_node(cluster_metadata& state,
   node.missing_groups.clear();
   for (const auto& [name, group] : state.view.placements)
     if (state.view.is_dropped(name)) node.missing_groups.push_back(name);
-  if (command.getIsManual()) {
-    const auto fits = check_beside_other_nodes(state.view, node, context.absent);
-    return fits ? join_manually(state, node, context.absent) : fits.error();
-  }
   const auto credentials = check_credentials(state, command, context);
   if (!credentials) return credentials.error();
   node.key_hash = (*credentials).key_hash;
@@ -173,10 +186,16 @@ result<std::string> join_node(cluster_metadata& state,
     const auto allowed =
         check_replacement(node.name, (*credentials).may_replace, uses_token, context.absent);
     if (!is_repeated && !allowed) return allowed.error();
+    if (known->is_witness != node.is_witness)
+      return join_rejection("node " + node.name +
+                            (known->is_witness ? " is a witness; pass --witness"
+                                               : " is not a witness; omit --witness") +
+                            ", or run `nodes remove " + node.name + "` first");
   }
   if (const auto fits = check_beside_other_nodes(state.view, node, context.absent); !fits)
     return fits.error();
   put_node(state.view, node, priority);
+  if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
   std::erase_if(state.join_attempts,
                 [&](const auto& each) { return !state.view.find(each.first); });
   state.join_attempts[node.id] = command.getAttemptId();
@@ -197,6 +216,8 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   next.membership = known->membership;
   next.key_hash = known->key_hash;
   next.missing_groups = known->missing_groups;
+  next.is_witness = known->is_witness;
+  if (next.is_witness) next.host.clear();
   put_node(state.view, next, node.getPriority());
   return std::string{};
 }

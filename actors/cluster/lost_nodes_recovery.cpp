@@ -49,8 +49,6 @@ status lost_nodes_recovery::resolve_names(const std::vector<std::string>& lost) 
                      "the cluster has no node \"" + name + "\"; `status` shows the names"};
     loss_.lost.insert(node_id_of(name));
   }
-  for (const auto& each : node_.services())
-    if (!each.witnesses.empty()) loss_.witnesses[each.name] = each.witnesses;
   return done{};
 }
 

@@ -70,14 +70,12 @@ node_ptr replica_context(const node_context& node) {
 }
 
 status publish_first_view(const node_context& node, const cluster_config& config) {
-  if (config.has_metadata_group) {
-    auto stored = load_view(*node.ports.disk);
-    if (stored) node.views->publish(std::move(*stored));
-    if (!stored && stored.error().code == errc::corrupted)
-      return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +
-                                          "; copy this file from another node"};
-    if (!stored && stored.error().code != errc::not_found) return stored.error();
-  }
+  auto stored = load_view(*node.ports.disk);
+  if (stored) node.views->publish(std::move(*stored));
+  if (!stored && stored.error().code == errc::corrupted)
+    return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +
+                                        "; copy this file from another node"};
+  if (!stored && stored.error().code != errc::not_found) return stored.error();
   if (node.view()->generation() == 0) node.views->publish(configured_view(*node.view(), config));
   return done{};
 }

@@ -83,6 +83,7 @@ class node_announcer final : public node_actor {
     own.membership = known->membership;
     own.key_hash = known->key_hash;
     own.missing_groups = known->missing_groups;
+    own.is_witness = known->is_witness;
     if (own == *known && local_.priority == raft::rules::priority_of(own.id, view->priorities))
       return;
     send([own, priority = local_.priority](

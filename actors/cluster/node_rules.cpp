@@ -35,17 +35,14 @@ std::string describe_hosts(const failure_domains& count) {
 
 /// Returns why `remaining` could not lead the Raft group `name`, or an empty string.
 std::string leadership_problem(const cluster_view& view, const std::string& name,
-                               const std::vector<peer>& remaining, const command_context& context) {
-  const auto found = context.witnesses.find(name);
-  const auto is_witness = [&](const peer& node) {
-    return found != context.witnesses.end() && std::ranges::count(found->second, node.name) > 0;
-  };
+                               const std::vector<peer>& remaining) {
   if (std::ranges::all_of(remaining, [&](const peer& node) {
-        return is_witness(node) || raft::rules::priority_of(node.id, view.priorities) == 0;
+        return node.is_witness || raft::rules::priority_of(node.id, view.priorities) == 0;
       }))
     return "every other node has priority = 0 or is a witness, so \"" + name +
            "\" would have no leader; join a node that may lead first";
-  if (2 * std::ranges::count_if(remaining, is_witness) >= std::ssize(remaining))
+  if (2 * std::ranges::count_if(remaining, &peer::is_witness) >=
+      std::ptrdiff_t(count_failure_domains(remaining).hosts))
     return "half of the remaining replicas of \"" + name +
            "\" would be witnesses; join another node or remove a witness first";
   return {};
@@ -75,8 +72,7 @@ std::string departure_problem(const cluster_view& view, const peer& node,
       return "no other node can hold the virtual addresses of \"" + group.follows +
              "\"; join a node with an `interface` first";
     if (group.kind != group_kind::raft || name == metadata_group_name) continue;
-    if (auto problem = leadership_problem(view, name, remaining, context); !problem.empty())
-      return problem;
+    if (auto problem = leadership_problem(view, name, remaining); !problem.empty()) return problem;
   }
   return {};
 }
@@ -119,6 +115,18 @@ void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& 
 }
 
 }  // namespace
+
+std::string witness_problem(const cluster_view& view) {
+  const auto witness = std::ranges::find_if(view.nodes, &peer::is_witness);
+  if (witness == view.nodes.end()) return {};
+  for (const auto& [name, group] : view.placements)
+    if (!view.is_dropped(name) &&
+        (group.kind == group_kind::multi_writer || group.replication_factor != 0))
+      return witness->name + " cannot be a witness of \"" + name +
+             "\": in a cluster with a witness, every replicated service must be leader-follower, "
+             "without the key `replicas`";
+  return {};
+}
 
 result<std::string> set_membership(cluster_view& view, const std::string& name,
                                    node_membership next, const command_context& context) {
@@ -169,6 +177,8 @@ result<std::string> update_settings(cluster_view& view,
       found->second.replication_factor = replicas;
     }
   }
+  if (auto problem = witness_problem(view); !problem.empty())
+    return failure{errc::invalid_config, std::move(problem)};
   view.settings = with_removed_services(settings.getText(), view.settings);
   view.rebuild_after_ms = settings.getRebuildAfterMillis();
   return std::string{};

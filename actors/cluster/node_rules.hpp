@@ -26,4 +26,7 @@ result<std::string> update_missing_groups(cluster_view& view, node_id node,
 /// assignments may name nodes that the view lacks.
 void remove_departed_nodes(cluster_view& view, const absences& absent);
 
+/// Returns why a group of `view` cannot run beside the view's witnesses, or an empty string.
+std::string witness_problem(const cluster_view& view);
+
 }  // namespace understudy::metadata

@@ -19,7 +19,8 @@ node_table::node_table(const cluster_view& view, const absences& absent) {
         .host = hosts.emplace(each.host.empty() ? each.name : each.host, index).first->second,
         .zone = zones.emplace(each.zone, zones.size()).first->second,
         .weight = each.weight,
-        .priority = raft::rules::priority_of(each.id, view.priorities),
+        .priority = each.is_witness ? 0 : raft::rules::priority_of(each.id, view.priorities),
+        .is_witness = each.is_witness,
         .membership = each.membership,
         .is_present = absence == absent.end()};
     if (!node.is_present) node.absent_ms = absence->second;

@@ -149,7 +149,15 @@ class planning_round {
     auto next = current.replicas;
     std::erase(next, remove);
     if (!add.is_none()) next.push_back(add);
-    // Dropping an absent node cannot cost a quorum, and `members remove` may have done so already.
+    const auto is_witness = [this](node_id node) { return facts_of(node).is_witness; };
+    if (group.layout.has_user_data() &&
+        2 * std::ranges::count_if(next, is_witness) > std::ssize(next)) {
+      explain(group, change.partition,
+              "cannot move, because most of its replicas would be witnesses; join a node without "
+              "--witness, or remove a witness");
+      return false;
+    }
+    // Dropping an absent node cannot cost a quorum.
     const bool drops_absent_node = add.is_none() && !nodes_[change.remove].is_present;
     if (!drops_absent_node && !(has_quorum(kind, current.replicas) && has_quorum(kind, next))) {
       explain(group, change.partition,

@@ -32,9 +32,6 @@ namespace understudy::metadata {
 /// milliseconds. A new controller starts these clocks again.
 using absences = std::map<node_id, std::uint64_t>;
 
-/// The names of the witness nodes by service. The cluster view does not contain the witnesses.
-using witness_names = std::map<std::string, std::vector<std::string>>;
-
 /// The number of moves of user data in which one node joins or leaves at the same time.
 inline constexpr std::size_t moves_per_node_max = 2;
 

@@ -43,15 +43,19 @@ std::vector<node_id> surviving_replicas(const assignment& current, const node_lo
   return complete.empty() ? survivors_among(current.involved_nodes(), loss) : complete;
 }
 
-/// Returns the first of `candidates` that stores records and may lead, as far as possible.
-node_id best_raft_survivor(const cluster_view& view, const std::string& group,
-                           const std::vector<node_id>& candidates, const node_loss& loss) {
-  if (group == metadata_group_name) return candidates.front();
-  const auto witnesses = loss.witnesses.find(group);
+/// Returns the first of `candidates` that stores records and may lead, as far as possible. A node
+/// that is still joining comes before a witness, which has no records at all.
+node_id best_raft_survivor(const cluster_view& view, const assignment& current,
+                           std::vector<node_id> candidates, const node_loss& loss) {
+  const auto is_witness = [&view](node_id node) {
+    const auto* known = view.find(node);
+    return known != nullptr && known->is_witness;
+  };
+  if (std::ranges::all_of(candidates, is_witness))
+    for (const auto node : survivors_among(current.involved_nodes(), loss))
+      candidates.push_back(node);
   return *std::ranges::min_element(candidates, {}, [&](node_id node) {
-    const bool is_witness = witnesses != loss.witnesses.end() &&
-                            std::ranges::count(witnesses->second, node, node_id_of) > 0;
-    return std::tuple{is_witness, raft::rules::priority_of(node, view.priorities) == 0};
+    return std::tuple{is_witness(node), raft::rules::priority_of(node, view.priorities) == 0};
   });
 }
 
@@ -62,8 +66,9 @@ cluster_view view_of_sole_survivor(const cluster_view& stored, cluster_view conf
   configured.version = next_generation_version(stored);
   configured.is_provisional = false;
   configured.users = stored.users;
-  if (const auto* known = stored.find(survivor))
-    std::ranges::find(configured.nodes, survivor, &peer::id)->key_hash = known->key_hash;
+  auto& own = *std::ranges::find(configured.nodes, survivor, &peer::id);
+  own.is_witness = false;  // The file may still name a former witness that has joined again.
+  if (const auto* known = stored.find(survivor)) own.key_hash = known->key_hash;
   const assignment unknown{.replicas = {survivor}};
   for (auto& [name, group] : configured.placements)
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
@@ -95,13 +100,18 @@ cluster_view view_without_lost_majorities(cluster_view view, const node_loss& lo
   view.version = next_generation_version(view);
   for (auto& each : view.nodes)
     if (loss.lost.contains(each.id)) each.membership = node_membership::leaving;
+  std::set<node_id> sole_replicas;
   for (auto& [name, group] : view.placements)
     for (auto& each : group.partitions) {
       if (!has_lost_majority(each, loss)) continue;
       auto replicas = surviving_replicas(each, loss);
       if (replicas.empty()) replicas = {coordinator};
-      if (group.kind == group_kind::raft)
-        replicas = {best_raft_survivor(view, name, replicas, loss)};
+      if (name == metadata_group_name) {
+        replicas.resize(1);
+      } else if (group.kind == group_kind::raft) {
+        replicas = {best_raft_survivor(view, each, replicas, loss)};
+        sole_replicas.insert(replicas.front());
+      }
       // Every other multi-writer survivor may have entries to hand over.
       std::vector<node_id> retiring;
       if (group.kind == group_kind::multi_writer)
@@ -110,6 +120,9 @@ cluster_view view_without_lost_majorities(cluster_view view, const node_loss& lo
       each = forced_assignment(group.kind, each, std::move(replicas), std::move(retiring),
                                view.version);
     }
+  // A witness that is the last survivor starts the partition empty, and stores its records.
+  for (auto& each : view.nodes)
+    if (sole_replicas.contains(each.id)) each.is_witness = false;
   return view;
 }
 

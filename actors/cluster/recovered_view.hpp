@@ -21,10 +21,9 @@ namespace understudy::metadata {
 cluster_view view_of_sole_survivor(const cluster_view& stored, cluster_view configured,
                                    node_id survivor);
 
-/// The nodes that the operator declares lost, and the facts that the view lacks.
+/// The nodes that the operator declares lost.
 struct node_loss {
   std::set<node_id> lost;
-  witness_names witnesses = {};
 };
 
 /// Returns true if the partition cannot continue without a forced recovery. During a move, both the

@@ -12,10 +12,7 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
-#include <map>
 #include <utility>
-
-#include "messages/request.capnp.h"
 
 namespace understudy::metadata {
 
@@ -34,7 +31,6 @@ class view_agent final : public node_actor {
 
   void on_exit() override {
     stop_controller();
-    commands_.clear();
     node_actor::on_exit();
   }
 
@@ -48,6 +44,7 @@ class view_agent final : public node_actor {
     // Store the view again, because the data directory may have been deleted since the node
     // started.
     if (!node().view()->is_provisional) store(node().view());
+    node().leaders->subscribe(replica_key(metadata_group_name), handle());
     tick();
     const auto to_controller = [this](const frame& f, from_type) { post(controller_, f); };
     dispatch_table table{{
@@ -55,41 +52,20 @@ class view_agent final : public node_actor {
         on<message::ViewUpdate>([this](auto update, from_type) { on_view_update(update); }),
         on_frame<message::MoveReports>(to_controller),
         on_frame<message::ControllerRequest>(to_controller),
-        on<message::ClusterCommandReply>([this](auto reply, from_type) { on_reply(reply); }),
-        on<message::LeaderChanged>([this](auto notice, from_type from) {
-          if (from.node == node().id) on_leader_changed({notice.getLeader()}, from.epoch);
-        }),
     }};
     return serve(std::move(table),
                  {[this](const newer_view_seen& seen) { request_view(seen.node); },
+                  [this](const partition_leader& current) { on_leader_changed(current); },
                   [this](const move_report& report) { add_report(report); },
                   [this](const std::shared_ptr<pending_command>& command) { submit(command); }});
   }
 
  private:
-  struct waiting_command {
-    std::shared_ptr<pending_command> command;
-    time_point deadline;
-  };
-
   duration interval() const { return node().timing.heartbeat_timeout / 4; }
 
   void tick() {
-    // A restarted replica has no subscribers, so the subscription is repeated.
-    const auto replica = replica_key(metadata_group_name);
-    if (is_metadata_member() && node().registry->find(replica))
-      (void)send_frame<message::WatchLeader>({node().id, replica}, {}, [](auto) {});
-    else
-      stop_controller();
-    repeat_commands();
     announce_missing_groups();
     after(interval(), [this] { tick(); });
-  }
-
-  bool is_metadata_member() const {
-    const auto view = node().view();
-    const auto* members = view->find_assignment(metadata_group_name, 0);
-    return members != nullptr && members->involves(node().id);
   }
 
   void send_to_metadata_group(const frame& f) const {
@@ -125,7 +101,7 @@ class view_agent final : public node_actor {
     received_version_ = view->version;
     if (view->find(node().id) != nullptr)
       return store(std::make_shared<const cluster_view>(std::move(*view)));
-    // A node with a provisional view waits until an operator adds the node.
+    // A node with a provisional view has never been a member, and must join with `run --join`.
     if (!node().view()->is_provisional) stop_as_removed_node(node());
   }
 
@@ -188,29 +164,28 @@ class view_agent final : public node_actor {
 
   // -- Commands
 
+  /// Asks this node's own agent, which may run the controller, and repeats the request to all
+  /// members of the metadata group until the controller replies.
   void submit(const std::shared_ptr<pending_command>& command) {
-    if (commands_.size() >= agent_commands_max)
+    if (pending_asks() >= agent_commands_max)
       return command->finish(failure{errc::overloaded, "too many cluster commands are waiting"});
-    const auto nonce = node().ports.random->next();
-    command->message().getRoot<message::ClusterCommand>().setNonce(nonce);
-    commands_[nonce] = {command, now() + node().timing.request_timeout};
-    send(*command);
+    const auto body = command->message().getRoot<message::ClusterCommand>().asReader();
+    const auto request = ask<message::ControllerRequest, message::ClusterCommandReply>(
+        {node().id, key()}, node().timing.request_timeout, [&](auto out) { out.setCommand(body); },
+        [this, command](const auto& reply) {
+          if (!reply)
+            return command->finish(failure{errc::unreachable, describe_missing_controller()});
+          if (const auto rejection = (*reply).body.getRejection(); rejection.size() > 0)
+            return command->finish(failure{errc::invalid_config, rejection.cStr()});
+          command->finish((*reply).body);
+        });
+    repeat(request, command);
   }
 
-  void send(pending_command& command) const {
-    const auto body = command.message().getRoot<message::ClusterCommand>().asReader();
-    send_to_metadata_group(make_frame<message::ControllerRequest>(
-        {0, {node().id, key()}, key(), {}},
-        [&](message::ControllerRequest::Builder request) { request.setCommand(body); }));
-  }
-
-  void repeat_commands() {
-    std::erase_if(commands_, [this](auto& each) {
-      auto& [command, deadline] = each.second;
-      if (now() < deadline) return send(*command), false;
-      command->finish(failure{errc::unreachable, describe_missing_controller()});
-      return true;
-    });
+  void repeat(const frame& request, const std::weak_ptr<pending_command>& command) {
+    if (command.expired()) return;
+    send_to_metadata_group(request);
+    after(interval(), [this, request, command] { repeat(request, command); });
   }
 
   std::string describe_missing_controller() const {
@@ -222,23 +197,13 @@ class view_agent final : public node_actor {
            "see docs/operate/recovery.md if they are lost";
   }
 
-  void on_reply(message::ClusterCommandReply::Reader reply) {
-    const auto waiting = commands_.extract(reply.getNonce());
-    if (waiting.empty()) return;
-    auto& command = *waiting.mapped().command;
-    if (reply.getRejection().size() > 0)
-      command.finish(failure{errc::invalid_config, reply.getRejection().cStr()});
-    else
-      command.finish(reply);
-  }
-
   // -- The controller
 
-  void on_leader_changed(node_id leader, understudy::epoch current) {
-    if (leader != node().id || current != controller_epoch_) stop_controller();
-    if (leader != node().id || controller_) return;
-    controller_epoch_ = current;
-    controller_ = spawn_controller(system(), shared_node(), *cluster_);
+  void on_leader_changed(const partition_leader& current) {
+    if (current.leader != node().id || current.epoch != controller_epoch_) stop_controller();
+    if (current.leader != node().id || controller_) return;
+    controller_epoch_ = current.epoch;
+    controller_ = spawn_controller(system(), shared_node());
     monitor(controller_);
   }
 
@@ -251,9 +216,8 @@ class view_agent final : public node_actor {
   time_point next_request_at_{};
   bool is_storing_ = false;
   view_ptr next_to_store_;
-  std::vector<move_report> reports_;                   ///< The reports that are not sent yet.
-  std::map<std::uint64_t, waiting_command> commands_;  ///< By nonce.
-  std::weak_ptr<pending_command> announcement_;        ///< Expires when the command has ended.
+  std::vector<move_report> reports_;             ///< The reports that are not sent yet.
+  std::weak_ptr<pending_command> announcement_;  ///< Expires when the command has ended.
   caf::actor controller_;
   understudy::epoch controller_epoch_;
 };

@@ -9,8 +9,8 @@
 /// - Upgrades: the agent tells the controller which groups of the view this node does not run.
 /// - Controller: the agent runs the controller while the local replica leads the metadata group.
 ///
-/// Receives ViewRequest, ViewUpdate, MoveReports, ControllerRequest, ClusterCommandReply and
-/// LeaderChanged. Invariants: the stored version never falls, and only committed views are sent.
+/// Receives ViewRequest, ViewUpdate, MoveReports, ControllerRequest and
+/// partition_leader. Invariants: the stored version never falls, and only committed views are sent.
 
 #include <understudy/actor.hpp>
 #include <understudy/config.hpp>

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "messages/entity.capnp.h"
 
@@ -22,7 +23,7 @@ constexpr std::size_t actor_calls_pending_max = 10'000;
 constexpr duration actor_retry_delay = 10ms;
 constexpr duration actor_start_timeout = 1s;
 
-/// The ids of the requests that one start of a remote gateway has sent.
+/// The ids of the requests that one start of a remote actor proxy has sent.
 class received_ids {
  public:
   /// Returns true if the request `id` is certainly new.
@@ -48,23 +49,20 @@ class actor_proxy final : public node_actor {
 
   caf::behavior make_behavior() override {
     register_as(actor_proxy_key());
-    return serve(
-        dispatch_table{{on_frame<message::ActorRequest>(
-                            [this](const frame& f, const understudy::sender&) { on_request(f); }),
-                        on<message::ActorReply>(
-                            [this](auto reply, const understudy::sender&) { on_reply(reply); })}},
-        {[this](const call_actor& call) { start_call(call); }});
+    return serve(dispatch_table{{on_frame<message::ActorRequest>(
+                     [this](const frame& f, const understudy::sender&) { on_request(f); })}},
+                 {[this](const call_actor& call) { start_call(call); }});
   }
 
   void on_exit() override {
     node_actor::on_exit();
-    pending_.clear();
+    unsent_.clear();
   }
 
  private:
-  struct pending_call {
+  struct unsent_call {
     call_actor call;
-    bool was_sent = false;
+    time_point deadline;
   };
 
   // -- The caller's side
@@ -73,37 +71,40 @@ class actor_proxy final : public node_actor {
     if (!node().has_node(node_id_of(call.node)))
       return call.callback({outcome_kind::rejected, message::Reason::MALFORMED,
                             "the cluster has no node named \"" + call.node + "\""});
-    if (pending_.size() >= actor_calls_pending_max)
+    if (unsent_.size() + pending_asks() >= actor_calls_pending_max)
       return call.callback({outcome_kind::rejected, message::Reason::OVERLOADED,
                             "too many calls to actors are waiting for a reply"});
-    const auto id = ++last_id_;
-    pending_.emplace(id, pending_call{call});
-    after(node().timing.request_timeout, [this, id] { time_out(id); });
-    try_send(id);
+    try_send({call, now() + node().timing.request_timeout});
   }
 
-  void try_send(std::uint64_t id) {
-    const auto found = pending_.find(id);
-    if (found == pending_.end()) return;
-    const auto& call = found->second.call;
-    const auto to = node_id_of(call.node);
+  void try_send(const unsent_call& next) {
+    const auto to = node_id_of(next.call.node);
+    if (now() >= next.deadline)
+      return next.call.callback(
+          {outcome_kind::rejected, message::Reason::UNREACHABLE,
+           "node " + next.call.node + " was unreachable for " + timeout_text()});
+    if (!is_alive(to)) return postpone(next);
     const auto fill = [&](message::ActorRequest::Builder request) {
-      request.setNonce(nonce_);
-      request.setId(id);
-      request.setActor(call.actor);
-      request.setType(call.type);
-      request.getBody().set(call.body->getRoot<capnp::AnyPointer>().asReader());
+      request.setStart(start_);
+      request.setId(++last_id_);
+      request.setActor(next.call.actor);
+      request.setType(next.call.type);
+      request.getBody().set(next.call.body->getRoot<capnp::AnyPointer>().asReader());
     };
-    const auto error =
-        is_alive(to) ? send_frame<message::ActorRequest>({to, key()}, {}, fill) : errc::unreachable;
-    if (error == errc::none)
-      found->second.was_sent = true;
-    else if (error == errc::unreachable)
-      after(actor_retry_delay, [this, id] { try_send(id); });
-    else
-      pending_.extract(found).mapped().call.callback(
-          {outcome_kind::rejected, message::Reason::OVERLOADED,
-           "the request is too large, or the link to its node is full"});
+    ask<message::ActorRequest, message::ActorReply>(
+        {to, key()}, next.deadline - now(), fill, [this, next](const auto& reply) {
+          if (reply) return next.call.callback(outcome_of((*reply).body));
+          if (reply.error().code == errc::unreachable) return postpone(next);
+          next.call.callback(outcome_without_reply(next.call, reply.error().code));
+        });
+  }
+
+  void postpone(const unsent_call& next) {
+    if (unsent_.empty())
+      after(actor_retry_delay, [this] {
+        for (const auto& each : std::exchange(unsent_, {})) try_send(each);
+      });
+    unsent_.push_back(next);
   }
 
   bool is_alive(node_id other) const {
@@ -113,32 +114,26 @@ class actor_proxy final : public node_actor {
            });
   }
 
-  void on_reply(message::ActorReply::Reader reply) {
-    call_outcome result{outcome_kind::rejected};
+  static call_outcome outcome_of(message::ActorReply::Reader reply) {
     if (reply.isReply())
-      result = {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
-    else if (reply.isRejection())
-      result = {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
-    else if (reply.isInternalError())
-      result = {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
-    else
-      result = {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
-    if (reply.getNonce() != nonce_) return;
-    if (const auto found = pending_.extract(reply.getId()))
-      found.mapped().call.callback(std::move(result));
+      return {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
+    if (reply.isRejection())
+      return {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
+    if (reply.isInternalError())
+      return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
+    return {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
   }
 
-  void time_out(std::uint64_t id) {
-    const auto found = pending_.extract(id);
-    if (!found) return;
-    const auto& [call, was_sent] = found.mapped();
-    const auto timeout = std::to_string(node().timing.request_timeout.count()) + " ms";
-    if (was_sent)
-      call.callback({outcome_kind::unknown, message::Reason::TIMED_OUT,
-                     call.actor + " on " + call.node + " did not reply within " + timeout});
-    else
-      call.callback({outcome_kind::rejected, message::Reason::UNREACHABLE,
-                     "node " + call.node + " was unreachable for " + timeout});
+  call_outcome outcome_without_reply(const call_actor& call, errc error) const {
+    if (error == errc::overloaded)
+      return {outcome_kind::rejected, message::Reason::OVERLOADED,
+              "the request is too large, or the link to its node is full"};
+    return {outcome_kind::unknown, message::Reason::TIMED_OUT,
+            call.actor + " on " + call.node + " did not reply within " + timeout_text()};
+  }
+
+  std::string timeout_text() const {
+    return std::to_string(node().timing.request_timeout.count()) + " ms";
   }
 
   // -- The receiver's side
@@ -150,10 +145,10 @@ class actor_proxy final : public node_actor {
     // A late duplicate may come from the sender's previous start, so two starts are remembered.
     auto& starts = received_[f.head().from.node];
     auto start =
-        std::ranges::find(starts, request.getNonce(), [](const auto& each) { return each.first; });
+        std::ranges::find(starts, request.getStart(), [](const auto& each) { return each.first; });
     if (start == starts.end()) {
       if (starts.size() == 2) starts.erase(starts.begin());
-      start = starts.emplace(starts.end(), request.getNonce(), received_ids{});
+      start = starts.emplace(starts.end(), request.getStart(), received_ids{});
     }
     if (start->second.insert(request.getId()) || mutant(bug::actor_request_repeated))
       pass_on(f, receiver, now() + actor_start_timeout);
@@ -170,10 +165,10 @@ class actor_proxy final : public node_actor {
   }
 
   std::shared_ptr<const node_status_table> node_table_;
-  std::uint64_t nonce_ = node().ports.random->next();
+  std::uint64_t start_ = node().ports.random->next();
   std::uint64_t last_id_ = 0;
-  std::map<std::uint64_t, pending_call> pending_;
-  /// For each node, the nonces of its gateway's latest starts, with the ids of each start.
+  std::vector<unsent_call> unsent_;  ///< The calls whose nodes are unreachable.
+  /// For each node, the latest starts of its actor proxy, with the ids of each start.
   std::map<node_id, std::vector<std::pair<std::uint64_t, received_ids>>> received_;
 };
 
@@ -185,13 +180,9 @@ actor_key plain_actor_key(const std::string& name) {
 
 void reply_to_actor_request(const node_context& node, const frame& request, actor_reply_kind kind,
                             std::string_view content) {
-  opened_frame opened{request};
-  const auto original = opened.body<message::ActorRequest>();
   const auto to = request.head().from;
   (void)node.send(to.node, make_frame<message::ActorReply>(
                                {0, {node.id, actor_proxy_key()}, to.actor, {}}, [&](auto reply) {
-                                 reply.setNonce(original.getNonce());
-                                 reply.setId(original.getId());
                                  switch (kind) {
                                    case actor_reply_kind::reply:
                                      return reply.setReply(data_of(content));

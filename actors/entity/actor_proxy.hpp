@@ -1,9 +1,9 @@
 #pragma once
 /// The actor that carries requests between the plain actors of different nodes, at most once.
 ///
-/// The gateway of the caller's node sends a request once the failure detector considers the target
+/// The proxy of the caller's node sends a request once the failure detector considers the target
 /// node alive, and never sends the request again. A request that could not be sent within the
-/// request timeout is rejected. A request that was sent and got no reply is unknown. The gateway of
+/// request timeout is rejected. A request that was sent and got no reply is unknown. The proxy of
 /// the target node drops duplicates, and holds a request for up to one second if the actor is
 /// starting.
 ///

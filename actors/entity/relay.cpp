@@ -80,17 +80,20 @@ class relay final : public node_actor {
 
   caf::behavior make_behavior() override {
     register_as(relay_key(owner_.name()));
-    for (std::uint32_t i = 0; i < owner_.partitions; ++i) partition_by_replica_[replica_of(i)] = i;
+    for (std::uint32_t i = 0; i < owner_.partitions && !owner_.is_multi_writer; ++i) {
+      partition_by_replica_[replica_of(i)] = i;
+      node().leaders->subscribe(replica_of(i), handle());
+    }
     if (owner_.is_multi_writer) post(node().registry->find(monitor_key()), watch_nodes{handle()});
     tick();
     return serve(
         dispatch_table{
-            {on<message::LeaderChanged>(std::bind_front(&relay::on_leader_changed, this)),
-             on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this)),
+            {on<message::ServiceStatus>(std::bind_front(&relay::on_replica_status, this)),
              on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
                if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
              })}},
         {[this](const wake_relay&) { wake_at(now()); },
+         [this](const partition_leader& current) { on_leader_changed(current); },
          [this](const node_status_changed& change) {
            is_alive_[change.node] = change.state == node_state::alive;
            wake_at(now());
@@ -163,7 +166,6 @@ class relay final : public node_actor {
           has_stepped || std::abs(progress.clock_lead_ms) > relay_clock_tolerance_ms;
       const bool is_driving = update_driver(i);
       const bool has_due_timer = owner_.index.with(i, [&](const partition_work& work) {
-        // A leader-follower replica that restarts loses its subscribers.
         if (work.has_pending_work()) query_replicas(i);
         std::erase_if(progress.channels, [&](const auto& each) {
           return !each.second.is_running && !work.channels.contains(each.first);
@@ -201,18 +203,13 @@ class relay final : public node_actor {
     return replica_key(owner_.name(), {partition, owner_.partitions});
   }
 
-  /// Asks the local replica for the leader or, with several writers, asks the replicas up to the
-  /// local replica whether they are serving.
+  /// With several writers, asks the replicas up to the local replica whether they are serving.
   void query_replicas(std::uint32_t partition) {
+    if (!owner_.is_multi_writer) return;
     const auto view = node().view();
     if (const auto* assigned = view->find_assignment(owner_.name(), partition);
-        assigned != nullptr && !assigned->involves(node().id)) {
-      partitions_[partition].is_leader = false;
+        assigned != nullptr && !assigned->involves(node().id))
       return partitions_[partition].replicas.clear();
-    }
-    if (!owner_.is_multi_writer)
-      return (void)send_frame<message::WatchLeader>(
-          {node().id, replica_of(partition)}, {}, [](auto) {}, 4);
     for (const auto replica : view->replicas_of(owner_.name(), partition)) {
       // A replica that is busy with one handler keeps its part. The handler may never return, and
       // would then freeze each successor too.
@@ -225,14 +222,13 @@ class relay final : public node_actor {
     }
   }
 
-  void on_leader_changed(message::LeaderChanged::Reader notice, const understudy::sender& from) {
-    const auto found = partition_by_replica_.find(from.actor);
-    if (found == partition_by_replica_.end()) return;
-    auto& progress = partitions_[found->second];
-    const bool is_leader = notice.getLeader() == node().id.value;
+  void on_leader_changed(const partition_leader& current) {
+    const auto partition = partition_by_replica_.at(current.replica);
+    auto& progress = partitions_[partition];
+    const bool is_leader = current.leader == node().id;
     if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
     progress.needs_clock = true;
-    update_driver(found->second);
+    update_driver(partition);
     wake_at(now());
   }
 

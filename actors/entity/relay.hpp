@@ -22,8 +22,8 @@
 /// On a graceful shutdown, the relay starts no further effect, and waits until the results of the
 /// running effects are committed, for at most effects_drain_timeout.
 ///
-/// Receives: wake_relay, LeaderChanged, ServiceStatus, RunningEffects, node_status_changed. Sends:
-/// WatchLeader, StatusRequest, RunningEffects, and requests through the node's gateways.
+/// Receives: wake_relay, partition_leader, ServiceStatus, RunningEffects, node_status_changed.
+/// Sends: StatusRequest, RunningEffects, and requests through the node's gateways.
 
 #include <understudy/actor.hpp>
 

@@ -4,14 +4,13 @@
 
 #include "actors/active_passive/roles.hpp"
 #include "actors/entity/crash_reporter.hpp"
-#include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/http/backup_api.hpp"
+#include "actors/http/leaders_api.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "actors/http/token_api.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/status/admin_actor.hpp"
-#include "actors/status/group_requests.hpp"
 #include "actors/status/node_metrics.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/readiness.hpp"
@@ -23,7 +22,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/http/api.capnp.h"
 #include "messages/status.capnp.h"
 
 namespace understudy {
@@ -125,8 +124,23 @@ bool has_slash_in_name(const http_request& request) {
 /// Returns the response of /readyz for a client that may not read the status. The reasons and the
 /// warnings contain the names and addresses of nodes.
 http_response readiness_without_details(bool is_ready) {
-  return is_ready ? http_response{200, R"({"status":"ready"})"}
-                  : error_response(503, "the node is not ready; the reason needs the role read");
+  return is_ready ? http_status(200, "ready")
+                  : http_error(503, "the node is not ready; the reason needs the role read");
+}
+
+/// Returns a response if the request names a different node or cluster, otherwise nullopt.
+std::optional<http_response> reject_if_misdirected(const node_context& node,
+                                                   const http_request& request) {
+  const auto target = request.headers.find(target_node_header);
+  if (target == request.headers.end() || target->second == node.cluster + "/" + node.name)
+    return std::nullopt;
+  return http_error(http_misdirected_request,
+                    "this is node " + node.name + " of cluster " + node.cluster);
+}
+
+bool is_set(const http_request& request, const char* parameter) {
+  const auto found = request.query.find(parameter);
+  return found != request.query.end() && found->second == "true";
 }
 
 bool accepts_event_stream(const http_request& request) {
@@ -158,7 +172,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
-  if (has_slash_in_name(request)) return reply.send(error_response(404, "no such path"));
+  if (has_slash_in_name(request)) return reply.send(http_error(404, "no such path"));
   const http_access access{*node_, request};
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
   if (request.path == backup::api_path)
@@ -187,10 +201,9 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
 void admin_api::handle_get(const http_request& request, const http_reply& reply) const {
   const auto& path = request.path;
   if (path == "/api/v1/status") {
-    const auto parameter = request.query.find("partitions");
-    const bool per_partition = parameter != request.query.end() && parameter->second == "true";
+    const bool per_partition = is_set(request, "partitions");
     if (const auto error = validate_query(request, {"partitions"}); !error.empty())
-      return reply.send(error_response(400, error));
+      return reply.send(http_error(400, error));
     return with_node_snapshot(reply, [this, reply, per_partition](const node_snapshot& view) {
       reply.send({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
     });
@@ -203,51 +216,51 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
           if (!access.allows(user_role::read))
             return reply.send(readiness_without_details(reason.empty()));
           reply.send(reason.empty()
-                         ? http_response{200, ready_body(*node_, services_with_full_disk(view),
-                                                         lacks_metadata_majority(view))}
-                         : error_response(503, reason + dial_errors_text(*node_, view)));
+                         ? http_status(200, "ready",
+                                       readiness_warning(*node_, services_with_full_disk(view),
+                                                         lacks_metadata_majority(view)))
+                         : http_error(503, reason + dial_errors_text(*node_)));
         });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
   if (path == view_path) return reply.send(describe_view(*node_));
-  if (path == "/api/v1/cluster" || path == nodes_path) {
-    if (const auto error = validate_query(request, {}); !error.empty())
-      return reply.send(error_response(400, error));
+  if (path == cluster_path || path == nodes_path) {
+    const auto error =
+        path == nodes_path ? validate_query(request, {}) : validate_query(request, {"status"});
+    if (!error.empty()) return reply.send(http_error(400, error));
     if (path == nodes_path) return send_node_list(*node_, reply);
-    return cluster_.handle(*node_, http_access{*node_, request}.allows(user_role::operate), reply);
+    const bool is_operator = http_access{*node_, request}.allows(user_role::operate);
+    return cluster_.handle(*node_,
+                           is_set(request, "status") ? document_form::with_status
+                           : is_operator             ? document_form::for_operator
+                                                     : document_form::for_reader,
+                           reply);
   }
   if (auto file = dashboard_file(path)) return reply.send(std::move(*file));
   if (const auto found = pages_.find(path); found != pages_.end()) return reply.send(found->second);
   if (path.starts_with(services_path))
-    return reply.send(error_response(405, "send requests with POST and a JSON body"));
-  reply.send(error_response(404, "no such path"));
+    return reply.send(http_error(405, "send requests with POST and a JSON body"));
+  reply.send(http_error(404, "no such path"));
 }
 
 void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
   const std::string_view path = request.path;
-  if (path.starts_with(services_path)) {
-    const auto target = path.substr(services_path.size());
-    const std::string name{target.substr(0, target.find('/'))};
-    if (name == target)
-      return reply.send(error_response(
-          404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE"));
-    if (find_service(name) == nullptr)
-      return reply.send(error_response(404, "there is no service " + name));
-    return handle_members_change(name, request, reply);
-  }
+  if (path.starts_with(services_path))
+    return reply.send(
+        http_error(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE"));
   if (path.starts_with(nodes_path)) return handle_node_command(*node_, request, reply);
   if (path == "/api/v1/tasks/resume") {
     understudy::post(node_->registry->find(entities::crash_reporter_key()),
                      entities::resume_parked_tasks{});
-    return reply.send({202, "{\"status\":\"accepted\"}"});
+    return reply.send(http_status(202, "accepted"));
   }
   if (path.starts_with(singletons_path))
     return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
   if (path.starts_with(leaders_path))
     return handle_leader_transfer(std::string{path.substr(leaders_path.size())}, request, reply);
   if (const auto action = actions_.find(request.path); action != actions_.end())
-    return reply.send(action->second() ? http_response{202, "{\"status\":\"accepted\"}"}
-                                       : error_response(503, "the node is not serving"));
-  reply.send(error_response(404, "no such path"));
+    return reply.send(action->second() ? http_status(202, "accepted")
+                                       : http_error(503, "the node is not serving"));
+  reply.send(http_error(404, "no such path"));
 }
 
 void admin_api::handle_health(const http_reply& reply) const {
@@ -257,16 +270,15 @@ void admin_api::handle_health(const http_reply& reply) const {
       node_->ports.clock->now() - node_->ports.busy_heartbeat->last_busy_at(node_->id) <
       event_loop_grace;
   reply.set_fallback(event_loop_grace,
-                     is_busy
-                         ? http_response{200, "{\"status\":\"busy\"}"}
-                         : error_response(503, "the node's event loop did not respond within 1 s"));
+                     is_busy ? http_status(200, "busy")
+                             : http_error(503, "the node's event loop did not respond within 1 s"));
   if (auto admin = node_->registry->find(admin_key()))
-    understudy::post(admin, task{[reply] { reply.send({200, "{\"status\":\"ok\"}"}); }});
+    understudy::post(admin, task{[reply] { reply.send(http_status(200, "ok")); }});
 }
 
 void admin_api::with_node_snapshot(const http_reply& reply,
                                    std::function<void(const node_snapshot&)> callback) const {
-  reply.set_fallback(status_timeout, error_response(503, "the node does not respond"));
+  reply.set_fallback(status_timeout, http_error(503, "the node does not respond"));
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, node_snapshot_query{
                                 [reply, callback = std::move(callback)](const snapshot_ptr& view) {
@@ -310,7 +322,7 @@ void admin_api::handle_call(http_request request, const http_access& access,
   const auto path = std::string_view{request.path}.substr(services_path.size());
   const std::string name{path.substr(0, path.find('/'))};
   const auto reject = [&](int status, const std::string& reason) {
-    calls_.refuse(name, error_response(status, reason), reply);
+    calls_.refuse(name, http_error(status, reason), reply);
   };
   if (access.rights()->role < user_role::read)
     return calls_.refuse(name, access.refuse("the role read"), reply);
@@ -347,7 +359,7 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
                              http_request request, const http_access& access,
                              const http_reply& reply) const {
   const auto reject = [&](int status, const std::string& reason) {
-    calls_.refuse(name, error_response(status, reason), reply);
+    calls_.refuse(name, http_error(status, reason), reply);
   };
   auto options = parse_submit_options(request);
   if (!options) return reject(400, options.error().text);
@@ -371,84 +383,46 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
   calls_.execute(name, target, std::move(request.body), *options, access, reply);
 }
 
-void admin_api::handle_members_change(const std::string& name, const http_request& request,
-                                      const http_reply& reply) const {
-  const auto reject = [&](int status, const std::string& reason) {
-    reply.send(error_response(status, reason));
-  };
-  if (const auto error = validate_query(request, {"partition"}); !error.empty())
-    return reject(400, error);
-  capnp::MallocMessageBuilder arena;
-  auto built = arena.initRoot<message::ConfChangeRequest>();
-  if (auto parsed = from_json(request.body, built); !parsed)
-    return reject(400, parsed.error().text);
-  auto change_body = built.asReader();
-  if (change_body.getNode().size() == 0) return reject(400, "node: a node name is required");
-  const std::string address = change_body.getAddress();
-  if (!address.empty())
-    if (auto endpoint = parse_endpoint(address); !endpoint)
-      return reject(400, "address: " + endpoint.error().text);
-  const auto selected = parse_partition(name, request);
-  if (!selected) return reject(400, selected.error().text);
-  if (!is_replicated(name)) return reject(409, name + " is not replicated: it has no members");
-  std::vector<partition_id> groups;
-  for (std::uint32_t i = 0; i < partitions_of(name); ++i)
-    if (!*selected || **selected == i) groups.push_back({i, partitions_of(name)});
-  const members_client::change_request change{
-      name, {}, change_body.getAction(), change_body.getNode(), address, change_body.getWitness()};
-  change_group_members(node_, change, groups, reply);
-}
-
 http_response admin_api::handle_singleton_handover(std::string_view target) const {
   const auto slash = target.find('/');
   const auto name = target.substr(0, slash);
   if (slash == std::string_view::npos || target.substr(slash + 1) != "handover")
-    return error_response(404, "the path is " + std::string{singletons_path} + "NAME/handover");
+    return http_error(404, "the path is " + std::string{singletons_path} + "NAME/handover");
   if (!node_->registry->find(singletons::manager_key(name)))
-    return error_response(404, "there is no singleton " + std::string{name});
+    return http_error(404, "there is no singleton " + std::string{name});
   if (!node_->registry->find(singletons::instance_key(name)))
-    return error_response(409, std::string{name} + " does not run on this node");
+    return http_error(409, std::string{name} + " does not run on this node");
   auto group_supervisor = node_->registry->find(replica_key(name));
-  if (!group_supervisor) return error_response(503, "the node is not serving");
+  if (!group_supervisor) return http_error(503, "the node is not serving");
   understudy::post(group_supervisor, active_passive::handover_command{});
-  return {202, "{\"status\":\"accepted\"}"};
+  return http_status(202, "accepted");
 }
 
 void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
                                        const http_reply& reply) const {
   if (find_service(service) == nullptr)
-    return reply.send(error_response(404, "there is no service " + service));
+    return reply.send(http_error(404, "there is no service " + service));
   if (const auto error = validate_query(request, {"partition"}); !error.empty())
-    return reply.send(error_response(400, error));
+    return reply.send(http_error(400, error));
   capnp::MallocMessageBuilder arena;
   auto transfer = arena.initRoot<message::LeaderTransferRequest>();
   if (auto parsed = from_json(request.body, transfer); !parsed)
-    return reply.send(error_response(400, parsed.error().text));
+    return reply.send(http_error(400, parsed.error().text));
   const auto selected = parse_partition(service, request);
-  if (!selected) return reply.send(error_response(400, selected.error().text));
+  if (!selected) return reply.send(http_error(400, selected.error().text));
   const std::string name{transfer.getNode().cStr()};
-  with_node_snapshot(reply, [this, service, target = peer{node_id_of(name), name},
-                             selected = *selected, reply](const node_snapshot& view) {
-    handle_leader_transfer(service, target, selected, view, reply);
-  });
-}
-
-void admin_api::handle_leader_transfer(const std::string& service, const peer& target,
-                                       std::optional<std::uint32_t> partition,
-                                       const node_snapshot& view, const http_reply& reply) const {
-  if (!node_->has_node(target.id) && !has_member(view, service, target.name))
-    return reply.send(error_response(400, "there is no node " + target.name +
-                                              ", and no member of " + service + " has that name"));
+  const auto target = node_id_of(name);
+  if (!node_->has_node(target)) return reply.send(http_error(400, "there is no node " + name));
   const auto count = partitions_of(service);
-  if (partition)
-    return transfer_group_leaders(*node_, service, target, {{*partition, count}}, reply);
-  if (count == 1) return transfer_group_leaders(*node_, service, target, {{}}, reply);
   std::vector<partition_id> led;
-  if (const auto it = view.services.find(service); it != view.services.end())
-    for (const auto i : partitions_led_by(it->second, node_->name)) led.push_back({i, count});
+  for (std::uint32_t i = 0; i < count; ++i)
+    if (*selected ? **selected == i
+                  : count == 1 ||
+                        node_->leaders->find(replica_key(service, {i, count})).leader == node_->id)
+      led.push_back({i, count});
   if (led.empty())
-    return reply.send(failure_response(409, "rejected", "rejected",
-                                       node_->name + " leads no partition of " + service));
+    return reply.send(http_failure(409, "rejected", "rejected",
+                                   node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);
 }
 

@@ -61,16 +61,11 @@ class admin_api {
   /// `name`.
   void execute_call(const std::string& name, const call_target& target, http_request request,
                     const http_access& access, const http_reply& reply) const;
-  void handle_members_change(const std::string& name, const http_request& request,
-                             const http_reply& reply) const;
   /// Starts the handover of a singleton that runs on this node. `target` is the path suffix
   /// NAME/handover.
   http_response handle_singleton_handover(std::string_view target) const;
   /// Transfers the leadership of the service's partitions that this node leads to another node.
   void handle_leader_transfer(const std::string& service, const http_request& request,
-                              const http_reply& reply) const;
-  void handle_leader_transfer(const std::string& service, const peer& target,
-                              std::optional<std::uint32_t> partition, const node_snapshot& view,
                               const http_reply& reply) const;
   /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
   void with_node_snapshot(const http_reply& reply,

@@ -1,6 +1,6 @@
 #include "actors/http/admin_responses.hpp"
 
-#include "runtime/json/json.hpp"
+#include <capnp/schema.h>
 
 #include <charconv>
 
@@ -41,24 +41,14 @@ std::optional<std::uint64_t> parse_etag(std::string_view text) {
   return digest;
 }
 
-http_response error_response(int status, std::string_view text) {
-  return {status, "{\"error\":" + to_json(text) + "}"};
-}
-
-http_response failure_response(int status, const char* outcome, const std::string& reason,
-                               std::string_view text) {
-  return {status, "{\"outcome\":" + to_json(outcome) + ",\"reason\":" + to_json(reason) +
-                      ",\"text\":" + to_json(text) + "}"};
-}
-
 http_response rejected_response(message::Reason reason, std::string_view text) {
-  return failure_response(http_status_of(reason), "rejected", name_of(reason), text);
+  return http_failure(http_status_of(reason), "rejected", name_of(reason), text);
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
   if (reason == message::Reason::INTERNAL_ERROR)
-    return failure_response(http_status_of(reason), "unknown", name_of(reason), text);
-  return failure_response(504, "unknown", "timedOut", text);
+    return http_failure(http_status_of(reason), "unknown", name_of(reason), text);
+  return http_failure(504, "unknown", "timedOut", text);
 }
 
 }  // namespace understudy

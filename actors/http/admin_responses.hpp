@@ -28,9 +28,14 @@ std::string format_etag(std::uint64_t digest);
 /// Parses an entity tag that format_etag() produced. Returns nullopt for any other text.
 std::optional<std::uint64_t> parse_etag(std::string_view text);
 
-http_response error_response(int status, std::string_view text);
-http_response failure_response(int status, const char* outcome, const std::string& reason,
-                               std::string_view text);
+/// The Content-Type of a response that is a Cap'n Proto message.
+inline constexpr const char* capnp_content_type = "application/x-capnp";
+
+/// The header with which a command names the cluster and the node that it means to reach, as
+/// CLUSTER/NODE. Another node at the same address responds with `http_misdirected_request`.
+inline constexpr const char* target_node_header = "Understudy-Node";
+inline constexpr int http_misdirected_request = 421;
+
 /// Builds the response to a rejected request. Status 503 is reserved for temporary unavailability,
 /// because 503 makes load balancers remove the node and clients retry. A rejection by the service's
 /// own handler gives status 422, and a bug in the handler gives status 500.

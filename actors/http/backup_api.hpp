@@ -10,12 +10,13 @@ namespace understudy::backup {
 
 inline constexpr std::string_view api_path = "/api/v1/backup";
 
+/// Returns the longest time for a step. A step waits for at most one gateway and one request.
+inline std::chrono::milliseconds step_timeout(const timing& settings) {
+  return 2 * settings.request_timeout + std::chrono::seconds{5};
+}
+
 /// Handles a request for api_path. Does not block.
 void handle_http_request(const node_context& node, http_request request, const http_access& access,
                          const http_reply& reply);
-
-/// Sends a serialized BackupRequest to `node`. See transport::call.
-result<std::string> call_over_http(const cluster_config& config, const std::string& node,
-                                   std::string request, bool is_probe);
 
 }  // namespace understudy::backup

@@ -10,6 +10,7 @@
 #include <capnp/dynamic.h>
 
 #include "messages/entity.capnp.h"
+#include "messages/http.capnp.h"
 
 namespace understudy {
 
@@ -54,8 +55,10 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
   }
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
   if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
-    return {404, R"({"error":"the entity does not exist","exists":false})", "application/json",
-            headers_of(outcome)};
+    return {404, make_json<message::MissingEntity>([](auto out) {
+              out.setError("the entity does not exist");
+            }),
+            "application/json", headers_of(outcome)};
   auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
   if (!json)
     return unconverted_response(is_read_only, "the JSON reply would exceed its limit of " +
@@ -167,7 +170,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       count_request(*node_, service_, counted_as, request_result::rejected);
       reply.send(response);
     };
-    if (!parsed) return reject(error_response(400, parsed.error().text));
+    if (!parsed) return reject(http_error(400, parsed.error().text));
     if (has_keys_in_body(target))
       if (const auto refusal = check_keys(target, parsed->body.get(), options, access))
         return reject(*refusal);
@@ -196,7 +199,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       for (const auto& each : requests_)
         count_request(*node_, service_, each.counted_as, request_result::unavailable);
       for (const auto& each : calls_)
-        each.reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+        each.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
       return;
     }
     for (std::size_t i = 0; i < requests_.size(); ++i)

@@ -2,7 +2,6 @@
 
 #include "actors/embedded_web_file.hpp"
 #include "actors/http/admin_responses.hpp"
-#include "actors/status/dashboard/cluster_json.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 
 namespace understudy {
@@ -49,23 +48,24 @@ std::optional<http_response> dashboard_file(std::string_view path) {
 }
 
 void send_node_list(const node_context& node, const http_reply& reply) {
-  reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
+  reply.set_fallback(cluster_query_timeout, http_error(503, "the node does not respond"));
   const auto respond = [reply](const auto& snapshot) {
     reply.run_on_worker([reply, snapshot] { reply.send({200, node_list_json(*snapshot)}); });
   };
   post(node.registry->find(dashboard_key()), cluster_query{respond});
 }
 
-void cluster_api::handle(const node_context& node, bool for_operator, const http_reply& reply) {
-  reply.set_fallback(cluster_query_timeout, error_response(503, "the node does not respond"));
-  const auto respond = [this, for_operator, reply](const auto& snapshot) {
-    reply.run_on_worker([this, for_operator, reply, snapshot] {
-      auto& last = cache_[for_operator ? 1 : 0];
-      if (last.snapshot != snapshot) last = {snapshot, cluster_json(*snapshot, for_operator)};
+void cluster_api::handle(const node_context& node, document_form form, const http_reply& reply) {
+  reply.set_fallback(cluster_query_timeout, http_error(503, "the node does not respond"));
+  const auto respond = [this, form, reply](const auto& snapshot) {
+    reply.run_on_worker([this, form, reply, snapshot] {
+      auto& last = cache_[static_cast<std::size_t>(form)];
+      if (last.snapshot != snapshot) last = {snapshot, cluster_json(*snapshot, form)};
       reply.send({200, last.json, "application/json", {{"Cache-Control", "no-store"}}});
     });
   };
-  post(node.registry->find(dashboard_key()), cluster_query{respond});
+  post(node.registry->find(dashboard_key()),
+       cluster_query{respond, form == document_form::with_status});
 }
 
 }  // namespace understudy

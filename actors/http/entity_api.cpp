@@ -2,9 +2,10 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
-#include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/cluster/node_contact.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/entity/dispatcher.hpp"
@@ -15,6 +16,8 @@
 
 #include <algorithm>
 #include <atomic>
+
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -89,21 +92,50 @@ class event_stream final : public subscription {
   std::shared_ptr<std::atomic<bool>> has_ended_ = std::make_shared<std::atomic<bool>>(false);
 };
 
-std::string entity_json(const detail::receiver_info& entity) {
+void write_entity_type(message::ServiceList::Entity::Builder out,
+                       const detail::receiver_info& entity) {
   std::vector<std::string> requests;
   std::vector<std::string> reads;
   for (const auto& each : entity.handlers) {
-    if (each.is_public) requests.push_back(to_json(each.name()));
-    if (each.is_public && each.is_read_only) reads.push_back(requests.back());
+    if (each.is_public) requests.push_back(each.name());
+    if (each.is_public && each.is_read_only) reads.push_back(each.name());
   }
-  return fmt::format(
-      R"({{"name":{},"class":{},"public_state":{},"requests":[{}],"read_only":[{}]}})",
-      to_json(entity.name), to_json(entity.class_id), entity.public_state, fmt::join(requests, ","),
-      fmt::join(reads, ","));
+  out.setName(entity.name);
+  out.setClassId(entity.class_id);
+  out.setPublicState(entity.public_state);
+  write_names(requests, out.initRequests(static_cast<unsigned>(requests.size())));
+  write_names(reads, out.initReadOnly(static_cast<unsigned>(reads.size())));
 }
 
-std::string dead_letter_json(const entities::entity_host& host, const std::string& id,
-                             message::StoredMessage::Reader letter) {
+void write_service_requests(message::ServiceList::Service::Builder out, const service& described) {
+  std::vector<std::string> requests;
+  for (const auto& each : described.requests())
+    if (!each.is_internal) requests.emplace_back(each.request.getShortDisplayName().cStr());
+  write_names(requests, out.initRequests(static_cast<unsigned>(requests.size())));
+  const auto& receivers = described.receivers();
+  const auto is_entity = [](const auto& each) {
+    return each.kind == detail::receiver_kind::entity;
+  };
+  auto types = out.initEntities(static_cast<unsigned>(std::ranges::count_if(receivers, is_entity)));
+  for (unsigned i = 0; const auto& each : receivers)
+    if (is_entity(each)) write_entity_type(types[i++], each);
+}
+
+void write_admin_addresses(message::ServiceList::Builder out, const node_context& node) {
+  auto nodes = node.nodes();
+  std::erase_if(nodes, [](const peer& each) { return each.admin.empty(); });
+  for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
+    const auto& each = nodes[i++];
+    listed.setIdentity(node.cluster + "/" + each.name);
+    listed.setAdmin(to_string(admin_endpoint(contact_of(each))));
+    listed.setCertificateName(each.certificate_name.empty()
+                                  ? node_certificate_name(node.cluster, each.name)
+                                  : each.certificate_name);
+  }
+}
+
+void write_dead_letter(message::DeadLetterList::Letter::Builder out,
+                       const entities::entity_host& host, message::StoredMessage::Reader letter) {
   const auto to = letter.getReceiver();
   const bool is_answer = !letter.getAnswer().isNone();
   const auto* owner = host.find_service(to.getService().cStr());
@@ -118,13 +150,14 @@ std::string dead_letter_json(const entities::entity_host& host, const std::strin
                      : letter.hasEffectId()    ? "effect"
                      : letter.getNumber() == 0 ? "timer"
                                                : "message";
-  return fmt::format(
-      R"({{"id":{},"kind":"{}","from":{},"to":{},"type":{},"body":{},"failure":{},"failed_ms":{},"crashed":{}}})",
-      to_json(id), kind, to_json(entities::describe(letter.getSender())),
-      to_json(entities::describe(to)),
-      to_json(handler ? handler->name() : fmt::format("@{:#x}", letter.getType())), body,
-      to_json(letter.getFailure().cStr()), letter.getFailedMillis(),
-      letter.getFailure().cStr() == entities::crashed_twice_text);
+  out.setKind(kind);
+  out.setFrom(entities::describe(letter.getSender()));
+  out.setTo(entities::describe(to));
+  out.setType(handler ? handler->name() : fmt::format("@{:#x}", letter.getType()));
+  out.setBody(body);
+  out.setFailure(letter.getFailure());
+  out.setFailedMillis(letter.getFailedMillis());
+  out.setCrashed(letter.getFailure().cStr() == entities::crashed_twice_text);
 }
 
 std::optional<http_response> failure_of(const call_outcome& result) {
@@ -152,18 +185,23 @@ http_response dead_letter_list(const entities::entity_host& host,
       cursor = end;
   }
   std::uint64_t total = 0;
-  std::vector<std::string> letters;
+  std::vector<std::pair<std::string, std::string>> letters;  // The ids and the records.
   for (const auto& each : partitions) {
     const entities::outbox_reply listed{each.reply};
     total += listed->getTotal();
     const auto ids = listed->getIds();
     for (unsigned i = 0; i < ids.size() && (!cursor || position_of(ids[i]) <= *cursor); ++i)
-      letters.push_back(
-          dead_letter_json(host, ids[i], *entities::stored_message{listed->getRecords()[i]}));
+      letters.emplace_back(ids[i].cStr(), text_of(listed->getRecords()[i]));
   }
-  return {200,
-          fmt::format(R"({{"total":{},"dead_letters":[{}]{}}})", total, fmt::join(letters, ","),
-                      cursor ? ",\"cursor\":" + to_json(*cursor) : "")};
+  return {200, make_json<message::DeadLetterList>([&](message::DeadLetterList::Builder out) {
+            out.setTotal(total);
+            if (cursor) out.setCursor(*cursor);
+            auto list = out.initDeadLetters(static_cast<unsigned>(letters.size()));
+            for (unsigned i = 0; i < list.size(); ++i) {
+              list[i].setId(letters[i].first);
+              write_dead_letter(list[i], host, *entities::stored_message{letters[i].second});
+            }
+          })};
 }
 
 template <class Fill>
@@ -250,8 +288,7 @@ void stream_entity(const node_context& node, const std::string& service,
                    const entity_target& target, const http_access& access,
                    const http_reply& reply) {
   const auto hub = node.registry->find(watch_hub_key());
-  if (!hub)
-    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+  if (!hub) return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
   const auto stream = std::make_shared<event_stream>(target, access, reply);
   const auto on_state =
       [has_ended = stream->ended_flag(), registry = node.registry,
@@ -268,35 +305,21 @@ void stream_entity(const node_context& node, const std::string& service,
 
 std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs) {
-  std::vector<std::string> described;
-  for (const auto& each : services) {
-    std::vector<std::string> requests;
-    std::vector<std::string> entity_types;
-    for (const auto& request : each.requests())
-      if (!request.is_internal)
-        requests.push_back(to_json(request.request.getShortDisplayName().cStr()));
-    for (const auto& receiver : each.receivers())
-      if (receiver.kind == detail::receiver_kind::entity)
-        entity_types.push_back(entity_json(receiver));
-    const auto config = std::ranges::find(configs, each.name(), &service_config::name);
-    const auto pattern = config == configs.end() ? replication_pattern::none : config->replication;
-    const auto* singleton =
-        node.entity_host ? node.entity_host->find_singleton(each.name()) : nullptr;
-    described.push_back(fmt::format(
-        R"({{"name":{},{}"replication":"{}","requests":[{}],"entities":[{}]}})",
-        to_json(each.name()), singleton ? "\"class\":" + to_json(singleton->class_id) + "," : "",
-        traits_of(pattern).name, fmt::join(requests, ","), fmt::join(entity_types, ",")));
-  }
-  std::vector<std::string> nodes;
-  for (const auto& each : node.nodes())
-    if (const auto settings = contact_of(each); settings.admin.port != 0)
-      nodes.push_back(fmt::format(
-          R"({{"identity":{},"admin":{},"certificate_name":{}}})",
-          to_json(node.cluster + "/" + each.name), to_json(to_string(admin_endpoint(settings))),
-          to_json(each.certificate_name.empty() ? node_certificate_name(node.cluster, each.name)
-                                                : each.certificate_name)));
-  return fmt::format(R"({{"services":[{}],"nodes":[{}]}})", fmt::join(described, ","),
-                     fmt::join(nodes, ","));
+  return make_json<message::ServiceList>([&](message::ServiceList::Builder out) {
+    for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
+      const auto& each = services[i++];
+      listed.setName(each.name());
+      if (node.entity_host)
+        if (const auto* singleton = node.entity_host->find_singleton(each.name()))
+          listed.setClassId(singleton->class_id);
+      const auto config = std::ranges::find(configs, each.name(), &service_config::name);
+      listed.setReplication(std::string{
+          traits_of(config == configs.end() ? replication_pattern::none : config->replication)
+              .name});
+      write_service_requests(listed, each);
+    }
+    write_admin_addresses(out, node);
+  });
 }
 
 void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
@@ -304,10 +327,10 @@ void handle_dead_letters(const node_ptr& node, std::string_view rest, const http
   const auto name = take_segment(rest);
   const auto* owner = node->entity_host ? node->entity_host->find_service(name) : nullptr;
   if (owner == nullptr || !owner->has_entities())
-    return reply.send(error_response(404, "there is no service " + name + " with entities"));
+    return reply.send(http_error(404, "there is no service " + name + " with entities"));
   const auto gateway = node->registry->find(gateway_key(name));
   if (!gateway)
-    return reply.send(failure_response(503, "rejected", "stopping", "the node is not serving"));
+    return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
   reply.set_fallback(node->timing.request_timeout + event_loop_grace,
                      unknown_response("the node stopped or did not respond in time"));
   if (request.method == "GET" && rest.empty())
@@ -315,13 +338,12 @@ void handle_dead_letters(const node_ptr& node, std::string_view rest, const http
 
   const auto id = take_segment(rest);
   if (request.method != "POST" || (rest != "replay" && rest != "discard"))
-    return reply.send(error_response(404,
-                                     "the paths are GET /api/v1/dead-letters/SERVICE and POST "
-                                     "/api/v1/dead-letters/SERVICE/ID/replay or discard"));
+    return reply.send(http_error(404,
+                                 "the paths are GET /api/v1/dead-letters/SERVICE and POST "
+                                 "/api/v1/dead-letters/SERVICE/ID/replay or discard"));
   const auto partition = entities::partition_of_dead_letter(id);
   if (!partition || *partition >= owner->partitions)
-    return reply.send(
-        error_response(404, "service " + name + " has no dead letter " + quote_key(id)));
+    return reply.send(http_error(404, "service " + name + " has no dead letter " + quote_key(id)));
   post(gateway, execute_batch{{outbox_request(
                     *partition,
                     [&](auto step) {

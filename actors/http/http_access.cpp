@@ -26,7 +26,7 @@ http_response http_access::refuse(std::string_view needed) const {
   if (node_->users)
     node_->users->report(is_anonymous ? denial::login_required : denial::not_permitted, "http",
                          peer_, client_.user);
-  auto response = failure_response(
+  auto response = http_failure(
       is_anonymous ? 401 : 403, "rejected", "notPermitted",
       "the request needs " + std::string{needed} +
           (is_anonymous ? "; log in"
@@ -47,7 +47,7 @@ std::optional<http_response> http_access::check_by_default(const http_request& r
   // The event shows the whole request, because padding could hide the action in an omitted part.
   constexpr std::size_t audited_bytes_max = 1024;
   if (action.size() + body.size() > audited_bytes_max)
-    return error_response(413, "an operator's request exceeds 1 KiB; shorten the URL or the body");
+    return http_error(413, "an operator's request exceeds 1 KiB; shorten the URL or the body");
   if (!body.empty()) action += " " + escape_key(body);
   node_->ports.log->write(severity::event, audit_event(client_, peer_, action));
   return std::nullopt;

@@ -1,6 +1,5 @@
 #include "actors/http/nodes_api.hpp"
 
-#include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/status/cluster_health.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -9,7 +8,7 @@
 
 #include <capnp/serialize.h>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -17,19 +16,18 @@ namespace {
 
 http_response node_command_response(const std::string& text, const std::string& encoded_view) {
   const auto committed = decode_view(encoded_view);
-  capnp::MallocMessageBuilder arena;
-  auto out = arena.initRoot<message::NodeCommandReply>();
-  out.setOutcome("done");
-  out.setText(text);
-  out.setViewVersion(committed ? (*committed).version : 0);
-  return {200, to_json(out.asReader())};
+  return {200, make_json<message::NodeCommandReply>([&](auto out) {
+            out.setOutcome("done");
+            out.setText(text);
+            out.setViewVersion(committed ? (*committed).version : 0);
+          })};
 }
 
 /// Returns the callback that turns the controller's reply into the HTTP response.
 command_callback respond_to_node_command(const http_reply& reply) {
   return [reply](const result<message::ClusterCommandReply::Reader>& answer) {
     if (!answer && answer.error().code == errc::invalid_config)
-      return reply.send(failure_response(409, "rejected", "rejected", answer.error().text));
+      return reply.send(http_failure(409, "rejected", "rejected", answer.error().text));
     if (!answer) return reply.send(unknown_response(answer.error().text));
     const auto bytes = (*answer).getView().asChars();
     reply.run_on_worker([reply, text = std::string{(*answer).getText()},
@@ -59,17 +57,16 @@ http_response describe_view(const node_context& node) {
 void handle_node_command(const node_context& node, const http_request& request,
                          const http_reply& reply) {
   if (!is_elastic(*node.view()))
-    return reply.send(failure_response(
-        409, "rejected", "rejected",
-        "the nodes of this program are fixed; change the configuration file instead"));
+    return reply.send(
+        http_failure(409, "rejected", "rejected",
+                     "the nodes of this program are fixed; change the configuration file instead"));
   const auto target = request.path.substr(std::min(request.path.size(), nodes_path.size() + 1));
   const auto slash = target.find('/');
   const auto name = target.substr(0, slash);
   const auto action = slash == std::string::npos ? "" : target.substr(slash + 1);
   if (name.empty() || (action != "drain" && action != "undrain" && action != "remove"))
-    return reply.send(
-        error_response(404, "the path is /api/v1/nodes/NAME/drain, undrain or remove"));
-  if (!request.query.empty()) return reply.send(error_response(400, "this path has no parameters"));
+    return reply.send(http_error(404, "the path is /api/v1/nodes/NAME/drain, undrain or remove"));
+  if (!request.query.empty()) return reply.send(http_error(400, "this path has no parameters"));
   reply.set_fallback(node.timing.request_timeout + event_loop_grace,
                      unknown_response("the node does not respond; repeat the command"));
   const auto fill = [&](message::ClusterCommand::Builder command) {

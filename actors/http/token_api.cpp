@@ -4,19 +4,20 @@
 #include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/users/user_table.hpp"
 
-#include <nlohmann/json.hpp>
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
 namespace {
 
 struct token_request {
-  std::int64_t valid_seconds = 86'400;
+  std::int64_t valid_seconds = 0;
   std::string replaces = {};
   std::string authority = {};
 };
@@ -28,18 +29,16 @@ result<token_request> parse_token_request(const std::string& body) {
       errc::invalid_input,
       "the body must be a JSON object of at most 64 KiB with valid_seconds (1 to "
       "31622400), replaces (a node's name) and authority (PEM text), all optional"};
-  if (body.size() > body_bytes_max) return invalid;
-  try {
-    const auto json = nlohmann::json::parse(body.empty() ? "{}" : body);
-    token_request request{json.value("valid_seconds", token_request{}.valid_seconds),
-                          json.value("replaces", ""), json.value("authority", "")};
-    if (request.valid_seconds < 1 || request.valid_seconds > year_seconds ||
-        !(request.replaces.empty() || is_valid_node_name(request.replaces)))
-      return invalid;
-    return request;
-  } catch (const nlohmann::json::exception&) {
+  capnp::MallocMessageBuilder arena;
+  auto parsed = arena.initRoot<message::TokenRequest>();
+  if (body.size() > body_bytes_max || !from_json(body.empty() ? "{}" : body, parsed))
     return invalid;
-  }
+  token_request request{parsed.getValidSeconds(), parsed.getReplaces().cStr(),
+                        parsed.getAuthority().cStr()};
+  if (request.valid_seconds < 1 || request.valid_seconds > year_seconds ||
+      !(request.replaces.empty() || is_valid_node_name(request.replaces)))
+    return invalid;
+  return request;
 }
 
 /// Checks that this node would accept a certificate from `authority`.
@@ -58,13 +57,13 @@ status check_trusted_authority(const node_context& node, const std::string& auth
 void handle_token_request(const node_context& node, const http_request& request,
                           const http_access& access, const http_reply& reply) {
   if (!access.allows(user_role::operate)) return reply.send(access.refuse("the role operate"));
-  if (request.method != "POST") return reply.send(error_response(405, "create a token with POST"));
-  if (!node.certificates) return reply.send(error_response(409, token_needs_tls_text));
+  if (request.method != "POST") return reply.send(http_error(405, "create a token with POST"));
+  if (!node.certificates) return reply.send(http_error(409, token_needs_tls_text));
   auto wanted = parse_token_request(request.body);
-  if (!wanted) return reply.send(error_response(400, wanted.error().text));
+  if (!wanted) return reply.send(http_error(400, wanted.error().text));
   if (!wanted->authority.empty())
     if (const auto trusted = check_trusted_authority(node, wanted->authority); !trusted)
-      return reply.send(error_response(400, trusted.error().text));
+      return reply.send(http_error(400, trusted.error().text));
   node.ports.log->write(
       severity::event,
       audit_event(request.client, request.peer,
@@ -84,11 +83,11 @@ void handle_token_request(const node_context& node, const http_request& request,
       node, fill,
       [reply, secret, cluster = node.cluster](result<message::ClusterCommandReply::Reader> added) {
         if (!added)
-          return reply.send(error_response(added.error().code == errc::invalid_config ? 409 : 503,
-                                           added.error().text));
+          return reply.send(http_error(added.error().code == errc::invalid_config ? 409 : 503,
+                                       added.error().text));
         const auto token = format_join_token({cluster, added->getText(), secret});
         reply.send({200,
-                    nlohmann::json{{"token", token}}.dump(),
+                    make_json<message::TokenReply>([&](auto out) { out.setToken(token); }),
                     "application/json",
                     {{"Cache-Control", "no-store"}}});
       });

@@ -7,8 +7,6 @@
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 
-#include "messages/members.capnp.h"
-
 namespace understudy::raft {
 
 namespace {

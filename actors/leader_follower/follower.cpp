@@ -14,7 +14,6 @@
 #include "runtime/mutants.hpp"
 
 #include "messages/leader_follower.capnp.h"
-#include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 
 namespace understudy::raft {
@@ -224,12 +223,9 @@ typed_handler forwarding_handler(follower_actor* self) {
   });
 }
 
-/// Serves or forwards a batch of client requests. A replica that an operator has removed from the
-/// group rejects all local requests, because such a replica no longer learns of leader changes.
+/// Serves or forwards a batch of client requests.
 void serve_or_forward(follower_actor* self, const frame& f, const sender& from) {
   if (try_proxy(*self, f, from)) return;
-  if (from.node == self->node().id && self->is_removed())
-    return follower_reads::reject(self, f, from, message::Reason::NO_LEADER, self->removed_text());
   const bool has_records = !self->store().recovery.witness;
   if (!has_records || !follower_reads::try_enqueue(self, self->state.reads, f, from))
     forward_to_leader(self, f, from);
@@ -316,7 +312,6 @@ caf::behavior follower(follower_actor* self) {
       on_frame<message::SubmitBatch>(std::bind_front(serve_or_forward, self)),
       on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
       forwarding_handler<message::OpenSession>(self),
-      forwarding_handler<message::ConfChangeRequest>(self),
   }};
   return self->serve_role(std::move(table),
                           {.on_node_status = [self](const node_status_changed& m) {

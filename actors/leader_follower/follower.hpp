@@ -7,8 +7,8 @@
 /// which the local process was paused does not count toward the timeout (election_timer.hpp).
 ///
 /// Receives: AppendRequest, SnapshotChunk, VoteRequest, TimeoutNow, Admitted, ReadIndexReply,
-/// StatusRequest, and node_status_changed from the heartbeat monitor. SubmitBatch, OpenSession and
-/// ConfChangeRequest are forwarded unchanged to the leader, except for reads that the follower may
+/// StatusRequest, and node_status_changed from the heartbeat monitor. SubmitBatch and
+/// OpenSession are forwarded unchanged to the leader, except for reads that the follower may
 /// serve locally (follower_reads.hpp).
 /// Sends: AppendReply, VoteReply, SnapshotReply, ReadIndex.
 /// Invariant: the follower acknowledges an entry or grants a vote only after the entry or vote is

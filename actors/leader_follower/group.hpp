@@ -90,8 +90,6 @@ struct group {
   group_limits limits = {};
   acknowledge_policy acknowledge{};
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
-  /// The initial members that are witnesses: voters that store no records.
-  std::vector<node_id> witnesses = {};
   /// The node's cluster view, which provides the assignment and the election priorities.
   std::shared_ptr<const view_cell> views = std::make_shared<view_cell>();
   /// The assignment version that has added this replica, or 0 if the replica has started under a
@@ -126,6 +124,14 @@ struct group {
                                                  : views->current()->priorities;
   }
   unsigned priority(node_id node) const { return rules::priority_of(node, priorities()); }
+
+  /// Returns true if `node` enters the group as a witness, a voter that stores no records. The
+  /// metadata group has no witnesses.
+  bool is_witness(node_id node) const {
+    const auto view = views->current();
+    const auto* found = view->find(node);
+    return found != nullptr && found->is_witness && service.name() != metadata_group_name;
+  }
   /// Returns the log severity for events that occur in each partition independently, such as a
   /// leader change. With several partitions, the severity is lowered to avoid flooding the
   /// operator's log.

@@ -15,8 +15,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "messages/members.capnp.h"
-
 namespace understudy::raft {
 
 namespace {
@@ -202,7 +200,7 @@ void handle_transfer_request(leader_actor* self, message::TransferRequest::Reade
   const node_id target{request.getNode()};
   const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
   const auto reason = pins_self ? std::string{} : self->state.transfer.start_to(target, true);
-  send_transfer_reply(self, request.getNonce(), reason, from);
+  send_transfer_reply(self, reason, from);
 }
 
 /// Wakes a quiescent group, whose heartbeats then apply the new assignment and leader order.
@@ -215,9 +213,6 @@ std::vector<typed_handler> leader_handlers(leader_actor* self) {
   std::vector<typed_handler> handlers{
       on_frame<message::SubmitBatch>(std::bind_front(handle_submit_batch, self)),
       on<message::ReadIndex>(std::bind_front(handle_read_index, self)),
-      on_frame<message::ConfChangeRequest>([self](const frame& f, const sender& from) {
-        self->state.conf_changes.handle_request(f, from);
-      }),
       on<message::AppendReply>(std::bind_front(handle_append_reply, self)),
       on<message::OpenSession>(std::bind_front(handle_open_session, self)),
       on<message::TransferRequest>(std::bind_front(handle_transfer_request, self)),

@@ -15,7 +15,7 @@
 ///   timeout without contact to a majority (check quorum).
 ///
 /// Receives: SubmitBatch, OpenSession, ReadIndex, AppendReply, SnapshotReply, VoteRequest,
-/// AppendRequest (from a rival leader), TransferRequest, ConfChangeRequest.
+/// AppendRequest (from a rival leader), TransferRequest.
 /// Sends: AppendRequest (pipelined within a byte window per follower; empty as a heartbeat),
 /// SnapshotChunk, Admitted, ReplyBatch, TimeoutNow.
 ///

@@ -3,7 +3,6 @@
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/replica/replica_position.hpp"
-#include "runtime/cluster/node_discovered.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -14,7 +13,6 @@
 #include <stdexcept>
 
 #include "messages/leader_follower.capnp.h"
-#include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 #include "messages/snapshot.capnp.h"
 
@@ -31,9 +29,8 @@ group_configuration initial_configuration(const node_context& node, const group&
                                           const recovery_state& recovery) {
   std::vector<group_member> members;
   const auto add = [&](node_id id) {
-    const bool witness = std::ranges::find(spec.witnesses, id) != spec.witnesses.end();
     members.push_back(
-        {id, node.name_of(id), {}, witness ? member_kind::witness : member_kind::voter});
+        {id, node.name_of(id), spec.is_witness(id) ? member_kind::witness : member_kind::voter});
   };
   if (recovery.initial_members.empty())
     for (const auto each : rules::initial_replicas(spec.assignment_or_all_nodes())) add(each);
@@ -50,8 +47,7 @@ bool is_group_message(std::uint64_t type) {
       capnp::typeId<message::SnapshotChunk>(),      capnp::typeId<message::SnapshotReply>(),
       capnp::typeId<message::TimeoutNow>(),         capnp::typeId<message::Admitted>(),
       capnp::typeId<message::ReadIndex>(),          capnp::typeId<message::ReadIndexReply>(),
-      capnp::typeId<message::RecoveryStateReply>(), capnp::typeId<message::ConfChangeRequest>(),
-      capnp::typeId<message::OpenSession>()};
+      capnp::typeId<message::RecoveryStateReply>(), capnp::typeId<message::OpenSession>()};
   return std::ranges::find(types, type) != types.end();
 }
 
@@ -65,7 +61,6 @@ role_base::role_base(caf::actor_config& config, role_args args, role kind)
       store_(std::move(*args_.store)) {
   ensure(store_ != nullptr);
   store_->configurations.set_initial(initial_configuration(node(), *group_, store_->recovery));
-  publish_member_addresses();
   start_inspection(*this);
 }
 
@@ -84,29 +79,15 @@ void role_base::on_exit() {
   group_.reset();
 }
 
-bool role_base::is_removed() const {
-  const auto& history = store_->configurations;
-  if (!store_->recovery.counts_for_quorum() || !history.is_removed(node().id, store_->commit))
-    return false;
-  const auto assigned = group_->current_assignment();
-  return !assigned ||
-         rules::is_removed_by_operator(*assigned, history.at(store_->commit), node().id);
-}
-
 bool role_base::is_retired() const {
   return store_->recovery.counts_for_quorum() &&
-         store_->configurations.is_removed(node().id, store_->commit) && !is_removed();
+         store_->configurations.is_removed(node().id, store_->commit);
 }
 
 bool role_base::is_joining() const {
   if (store_->recovery.counts_for_quorum() && configuration().is_voter(node().id)) return false;
   const auto assigned = group_->current_assignment();
   return assigned && rules::is_joining(*assigned, node().id);
-}
-
-std::string role_base::removed_text() const {
-  return node().name + " was removed from " + group_->name +
-         ": send requests to another node, and stop this node or add it again";
 }
 
 bool role_base::has_granted_lease() const {
@@ -255,7 +236,7 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
 void role_base::run_export_step(const export_snapshot& request) {
   // A removed replica starts no export, but finishes the export that has begun before the removal.
   if (store_->recovery.counts_for_quorum() && !store_->recovery.witness &&
-      (!(is_removed() || is_retired()) || store_->feed->is_exporting()))
+      (!is_retired() || store_->feed->is_exporting()))
     return request.completion->finish(request.step(*store_->feed, {store_->applied}));
   request.completion->finish(
       failure{errc::unreachable, "the replica has no complete copy of the records"});
@@ -310,20 +291,6 @@ std::uint64_t role_base::record_bytes() const {
   return sum;
 }
 
-void role_base::publish_member_addresses() {
-  const auto& current = configuration();
-  if (current.index() == std::exchange(published_conf_index_, current.index())) return;
-  const auto links = node().registry->find(links_key());
-  const auto cluster = node().view();
-  for (const auto& member : current.members()) {
-    if (member.address.empty() || cluster->find(member.node) != nullptr ||
-        std::ranges::count(cluster->removed_nodes, member.name) > 0)
-      continue;
-    for (const auto& recipient : {links, group_->monitor})
-      if (recipient) post(recipient, node_discovered{member.node, member.name, member.address});
-  }
-}
-
 std::string role_base::name_of(node_id id) const {
   const auto* member = configuration().find(id);
   return member != nullptr ? member->name : node().name_of(id);
@@ -337,9 +304,7 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
     const auto& member = current.members()[i];
     list[i].setName(member.name);
     list[i].setKind(std::string{raft::name_of(member.kind)});
-    const auto* known = member.address.empty() ? nullptr : cluster->find(member.node);
-    list[i].setAddress(known != nullptr && !known->address.empty() ? known->address
-                                                                   : member.address);
+    if (const auto* known = cluster->find(member.node)) list[i].setAddress(known->address);
     list[i].setPriority(group_->priority(member.node));
   }
   status.setMembersCommitted(current.index() <= store_->commit);
@@ -350,26 +315,21 @@ void role_base::fill_members(message::ServiceStatus::Builder status) const {
 std::string role_base::describe_membership() const {
   const auto& name = node().name;
   const auto& current = configuration();
-  if (is_removed()) return removed_text();
   if (is_joining())
     return leader_.is_none() ? name + " waits for the leader to start the move" : std::string{};
   const auto assigned = group_->assignment_or_all_nodes();
   const bool is_recovering = !store_->recovery.counts_for_quorum();
   if (rules::is_retiring(assigned, node().id) || is_retired()) return {};
-  // Only the view of a node that an operator has yet to add can lack the group's history.
-  const bool may_be_new = !assigned.is_bootstrapped && assigned.since(node().id) == 1;
-  if (is_recovering && current.index().is_none() && may_be_new)
+  // Only a node whose own file has made it an initial replica can be unknown to the cluster.
+  if (is_recovering && current.index().is_none() && node().view()->is_provisional)
     return "no leader is replicating to this node. If " + name +
-           " is new, add it with `members add`; otherwise start the other nodes";
-  if (current.find(node().id) == nullptr && !current.index().is_none())
-    return name + " is not a member of the group: add it with `members add`";
+           " is new, start it with `run --join`; otherwise start the other nodes";
   if (is_recovering && (current.index().is_none() || leader_.is_none()))
     return name + " has lost data and needs a leader to recover: start the other nodes";
   return {};
 }
 
 message::Role role_base::status_role() const {
-  if (is_removed()) return message::Role::REMOVED;
   if (is_joining()) return message::Role::JOINING;
   if (role_ != role::follower) return static_cast<message::Role>(role_);
   if (is_retired()) return message::Role::RETIRING;

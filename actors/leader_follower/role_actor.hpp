@@ -69,18 +69,9 @@ class role_base : public supervised_role, public inspectable {
   bool is_leader() const { return leader_ == node().id; }
   /// Returns the latest group configuration in this replica's log, whether committed or not.
   const raft::group_configuration& configuration() const { return store_->configurations.latest(); }
-  /// Returns true if an operator's removal of this node from the group is committed, so the replica
-  /// receives no more writes. Returns false for a node that was never added, because such a node
-  /// has no stale data, and for a replica that a move has removed.
-  bool is_removed() const;
-  std::string removed_text() const;
   /// Returns true if a move has removed this replica from the group.
   bool is_retired() const;
-  /// Sends the addresses of the members that the cluster view does not list to the actor that
-  /// manages connections between nodes and to the heartbeat monitor. Call whenever the membership
-  /// may have changed.
-  void publish_member_addresses();
-  /// Returns the name of `node`, even for a member that the configuration file does not list.
+  /// Returns the name of `node`, even for a member that the cluster view does not list.
   std::string name_of(node_id node) const;
   rules::log_position log_end() const {
     return {store_->log->last_epoch(), store_->log->last_index()};

@@ -59,8 +59,7 @@ class leader final : public node_actor {
     table.add(on<message::StatusRequest>(
         [this](auto, const understudy::sender& from) { send_status(from); }));
     for (auto& each : core_->peer_handlers()) table.add(std::move(each));
-    for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
-      table.add(std::move(each));
+    table.add(multi_writer::transfer_rejection_handler(*this, group_));
     return serve(std::move(table),
                  {[this](const export_snapshot& request) { core_->run_export_step(request); },
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },

@@ -69,8 +69,7 @@ class coordinator final : public node_actor {
     router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
     start_replica();
     dispatch_table table{router_->handlers()};
-    for (auto& each : multi_writer::unsupported_command_handlers(*this, group_))
-      table.add(std::move(each));
+    table.add(multi_writer::transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>(std::bind_front(&coordinator::route, this)));
     table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
       if (router_->route_session(request, from)) post(replica_, request);

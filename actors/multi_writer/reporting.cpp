@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "messages/leader_follower.capnp.h"
-#include "messages/members.capnp.h"
 
 namespace understudy::multi_writer {
 
@@ -159,29 +158,12 @@ void count_conflict(const node_context& node, const group& replica_group,
                          {"key", replica_group.service.kinds().display_key(detected.key)}});
 }
 
-std::vector<typed_handler> unsupported_command_handlers(node_actor& self,
-                                                        const group& replica_group) {
-  const auto subject = replica_group.name() + " ";
-  const auto& words = replica_group.words;
-  return {
-      on<message::TransferRequest>([&self, text = subject + std::string{words.lead_unsupported}](
-                                       auto request, const sender& from) {
-        (void)self.send_frame<message::TransferReply>(from.reply_address(), {},
-                                                      [&](message::TransferReply::Builder reply) {
-                                                        reply.setNonce(request.getNonce());
-                                                        reply.setReason(text);
-                                                      });
-      }),
-      on<message::ConfChangeRequest>(
-          [&self, text = subject + std::string{words.members_unsupported}](auto request,
-                                                                           const sender& from) {
-            (void)self.send_frame<message::ConfChangeReply>(
-                from.reply_address(), {}, [&](message::ConfChangeReply::Builder reply) {
-                  reply.setNonce(request.getNonce());
-                  reply.setOutcome(message::ConfChangeReply::Outcome::REJECTED);
-                  reply.setText(text);
-                });
-          })};
+typed_handler transfer_rejection_handler(node_actor& self, const group& replica_group) {
+  const auto text = replica_group.name() + " " + std::string{replica_group.words.lead_unsupported};
+  return on<message::TransferRequest>([&self, text](auto, const sender& from) {
+    (void)self.send_frame<message::TransferReply>(from.reply_address(), {},
+                                                  [&](auto reply) { reply.setReason(text); });
+  });
 }
 
 }  // namespace understudy::multi_writer

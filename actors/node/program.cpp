@@ -48,7 +48,8 @@ struct node_plan {
   std::shared_ptr<const cluster_config> config;
   vip_manager_factory make_vip_manager;
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
-  engine_ptr rocks = {};                   ///< Null if no service uses RocksDB.
+  limits_adjuster adjust_limits;
+  engine_ptr rocks = {};  ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
   std::shared_ptr<child_registry> root_children = {};
 };
@@ -101,8 +102,9 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
 }
 
 child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
-  auto settings = dashboard_settings_of(*plan->config);
+  dashboard_settings settings{layout_of(*plan->config), plan->config->uses_tls()};
   settings.application_version = plan->application.version;
+  settings.add_status = plan->application.add_status;
   settings.node_table = plan->node_table;
   settings.root_supervisor = plan->root_children;
   return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
@@ -144,7 +146,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (!actor.is_singleton())
       spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
   // A simulated node has no address, certificate or file of its own.
-  if (node->loop != nullptr && config.has_metadata_group)
+  if (node->loop != nullptr)
     spec.children.push_back(
         {.name = "node announcer",
          .start = start_with(metadata::spawn_node_announcer, node, plan->config)});
@@ -189,9 +191,10 @@ replica_environment replicas_of_plan(const node_plan& plan) {
   replica_environment environment{.services = plan.application.services,
                                   .config = plan.config,
                                   .rocks = plan.rocks,
-                                  .on_commit = plan.application.on_commit};
+                                  .on_commit = plan.application.on_commit,
+                                  .adjust_limits = plan.adjust_limits};
   // The metadata replica starts last and stops first.
-  if (plan.config->has_metadata_group) environment.services.push_back(metadata::make_service());
+  environment.services.push_back(metadata::make_service());
   return environment;
 }
 
@@ -199,7 +202,6 @@ replica_environment replicas_of_plan(const node_plan& plan) {
 /// that each of them gets a placement. Only the configuration of a simulation can lack them.
 cluster_config with_all_groups(cluster_config config, const app& application,
                                const node_context& node) {
-  if (!config.has_metadata_group) return config;
   for (const auto& each : application.services)
     if (!config.find_service(each.name())) config.services.push_back({.name = each.name()});
   for (const auto& each : singletons_of(application))
@@ -220,6 +222,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   const auto start_serving = [node, plan](caf::actor_system& system) {
     return spawn_supervisor(system, node, serving_spec(node, plan)).root;
   };
+  const auto complete = std::make_shared<const cluster_config>(
+      with_all_groups(*plan->config, plan->application, *node));
   spec.children = {
       {.name = "data directory",
        .start = start_with(spawn_data_directory_monitor, node),
@@ -230,15 +234,9 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "partitions",
        .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
        .drain_timeout = seconds{8}},
+      {.name = "view agent", .start = start_with(metadata::spawn_view_agent, node, complete)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
-  if (plan->config->has_metadata_group) {
-    const auto complete = std::make_shared<const cluster_config>(
-        with_all_groups(*plan->config, plan->application, *node));
-    spec.children.insert(
-        spec.children.end() - 2,
-        {.name = "view agent", .start = start_with(metadata::spawn_view_agent, node, complete)});
-  }
   const auto early = entity_children(node, plan);
   spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
   return spec;
@@ -336,7 +334,8 @@ std::vector<service> reported_services(const app& application, const cluster_con
 }
 
 node_program make_program(const app& application, const cluster_config& config,
-                          const vip_manager_factory& make_vip_manager) {
+                          const vip_manager_factory& make_vip_manager,
+                          const limits_adjuster& adjust_limits) {
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
   validate_services(application);
@@ -356,7 +355,7 @@ node_program make_program(const app& application, const cluster_config& config,
           unroutable->request.getShortDisplayName().cStr() + " accesses; call declare_keys()"};
   }
   const node_plan shared{application, std::make_shared<const cluster_config>(config),
-                         make_vip_manager, std::move(names)};
+                         make_vip_manager, std::move(names), adjust_limits};
   return [shared](caf::actor_system& system, const node_ptr& node) {
     if (auto published = metadata::publish_first_view(
             *node, with_all_groups(*shared.config, shared.application, *node));

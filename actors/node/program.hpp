@@ -5,6 +5,7 @@
 
 #include <understudy/app.hpp>
 
+#include "actors/partitions/replica_factory.hpp"
 #include "runtime/node/program.hpp"
 #include "runtime/ports/vip_manager.hpp"
 
@@ -35,7 +36,8 @@ using vip_manager_factory =
 /// @throws std::invalid_argument if a service or page is invalid, if two services have the same
 /// name, or if a service has virtual IP addresses and `make_vip_manager` is empty.
 node_program make_program(const app& application, const cluster_config& config,
-                          const vip_manager_factory& make_vip_manager = {});
+                          const vip_manager_factory& make_vip_manager = {},
+                          const limits_adjuster& adjust_limits = {});
 
 /// Throws std::invalid_argument if a service fails `service::validate()`.
 void validate_services(const app& application);

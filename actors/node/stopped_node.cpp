@@ -120,7 +120,7 @@ status stopped_node::force_raft_group(const cluster_view& view, const service_co
       update_replica_directory(ports_.disk, parent_of(replica.directory),
                                demanded_directory(view, settings, partition, id()));
   if (!updated) return updated.error();
-  return make_sole_member(replica, name_, to_string(config_.find_node(name_)->address));
+  return make_sole_member(replica, name_);
 }
 
 status stopped_node::run_marked(const std::function<status()>& steps) const {

@@ -167,7 +167,7 @@ class partition_manager final : public supervisor {
         !mutant(bug::provisional_view_bootstraps))
       return {kind::awaits_view};
     // A service that an upgrade has added gets its placement from the controller.
-    if (environment_->config->has_metadata_group && !assignment_in(*view, partition) &&
+    if (!assignment_in(*view, partition) &&
         settings_of(*environment_->config, partition.definition->name()).replicas != 0)
       return {kind::awaits_view};
     const auto target = target_of(partition);

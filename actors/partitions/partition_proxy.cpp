@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "messages/leader_follower.capnp.h"
-#include "messages/members.capnp.h"
 
 namespace understudy {
 
@@ -39,7 +38,6 @@ class partition_proxy final : public node_actor {
     const auto route = std::bind_front(&partition_proxy::on_request, this);
     dispatch_table table{
         {on_frame<message::SubmitBatch>(route), on_frame<message::OpenSession>(route),
-         on_frame<message::ConfChangeRequest>(route),
          on_frame<message::TransferRequest>(std::bind_front(&partition_proxy::on_transfer, this)),
          on<message::WatchLeader>([this](auto, from_type from) { on_watch(from); }),
          on<message::LeaderChanged>([this](auto notice, from_type from) {
@@ -103,11 +101,8 @@ class partition_proxy final : public node_actor {
   }
 
   void reject_transfer(const frame& request, const std::string& reason) {
-    opened_frame opened{request};
-    (void)send_frame<message::TransferReply>(request.head().from, {}, [&](auto reply) {
-      reply.setNonce(opened.body<message::TransferRequest>().getNonce());
-      reply.setReason(reason);
-    });
+    (void)send_frame<message::TransferReply>(request.head().from, {},
+                                             [&](auto reply) { reply.setReason(reason); });
   }
 
   /// An idle proxy reports no leader, because the last known leader may be out of date.

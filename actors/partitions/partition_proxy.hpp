@@ -9,7 +9,7 @@
 /// answer does not prove that an earlier attempt was not executed.
 ///
 /// Receives: SubmitBatch, OpenSession, WatchLeader, StatusRequest, TransferRequest,
-/// ConfChangeRequest, LeaderChanged, view_changed and export_snapshot.
+/// LeaderChanged, view_changed and export_snapshot.
 
 #include <understudy/actor.hpp>
 #include <understudy/config.hpp>

@@ -33,12 +33,12 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
                       settings.clock_drift_ppm},
       .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
       .existing = environment.config->existing,
-      .is_only_service =
-          environment.services.size() <= (environment.config->has_metadata_group ? 2u : 1u),
+      .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
       .on_commit = environment.on_commit};
-  for (const auto& each : settings.witnesses) made.witnesses.push_back(node_id_of(each));
   fit_to_memory(node, made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
+  if (environment.adjust_limits && definition.name() != metadata_group_name)
+    environment.adjust_limits(made.limits);
   return made;
 }
 

@@ -11,6 +11,7 @@
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/storage/state/state_engine.hpp"
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -20,12 +21,17 @@ namespace raft {
 struct group_limits;
 }
 
+/// Changes limits of a leader-follower service for which the configuration has no key. With a tiny
+/// window or cache, a short simulation reaches the code for large backlogs.
+using limits_adjuster = std::function<void(raft::group_limits&)>;
+
 /// The parts of a program and of its configuration that all replicas of a node need.
 struct replica_environment {
   std::vector<service> services;
   std::shared_ptr<const cluster_config> config;
   engine_ptr rocks = {};  ///< The RocksDB engine. Null if no service uses RocksDB.
   commit_hook on_commit = {};
+  limits_adjuster adjust_limits = {};
 };
 
 /// Returns the settings of the service `name`, or the defaults if `config` does not list the

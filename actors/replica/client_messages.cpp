@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include <cstddef>
+#include <utility>
 
 namespace understudy {
 
@@ -94,7 +95,11 @@ void leader_watchers::add(const sender& client, const leader_notice& info) {
   send_leader_changed(self_, client.reply_address(), info);
 }
 
-void leader_watchers::notify(const leader_notice& info) const {
+void leader_watchers::notify(const leader_notice& info) {
+  const auto& table = self_.node().leaders;
+  if (!std::exchange(has_table_entry_, true))
+    self_.attach_functor([table, replica = self_.key()] { table->update({replica}); });
+  table->update({self_.key(), info.leader, info.epoch});
   for (const auto& each : watchers_) send_leader_changed(self_, each, info);
   for (const auto& [proxy, until] : proxies_)
     if (self_.now() <= until) send_leader_changed(self_, {proxy, self_.key()}, info);

@@ -62,12 +62,15 @@ class leader_watchers {
   /// Subscribes `client` and immediately sends the current leader `info`. Ignores remote clients
   /// other than the partition's proxies, and new clients beyond a fixed limit.
   void add(const sender& client, const leader_notice& info);
-  void notify(const leader_notice& info) const;
+  /// Sends `info` to the subscribers, and stores the leader in the node's leader_table until the
+  /// actor exits.
+  void notify(const leader_notice& info);
 
  private:
   node_actor& self_;
   std::set<address> watchers_;
   std::map<node_id, time_point> proxies_;  ///< The end of each proxy's subscription.
+  bool has_table_entry_ = false;
 };
 
 }  // namespace understudy

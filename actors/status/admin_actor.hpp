@@ -6,17 +6,17 @@
 /// - node_snapshot_query: the actor sends StatusRequest to every local replica and collects the
 ///   ServiceStatus replies. Concurrent queries share one result. The result omits replicas that do
 ///   not reply within 500 ms.
-/// - leader_transfer_command: the actor sends WatchLeader to the local replica and TransferRequest
-///   to the leader, and waits for TransferReply and LeaderChanged.
-/// - members_change_command: the actor submits the change through a members_client.
+/// - leader_transfer_command: the actor sends TransferRequest to the leader, and then waits until
+/// the
+///   node's leader_table names the target.
 ///
 /// Each message carries a callback, which runs in the actor's context. If the actor exits first,
 /// the callback is destroyed without being called.
 
 #include <understudy/actor.hpp>
 
-#include "actors/client/members_client.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/service/partition.hpp"
 
 #include <caf/actor.hpp>
 
@@ -57,11 +57,10 @@ struct node_snapshot_query {
   std::function<void(const std::shared_ptr<const node_snapshot>&)> callback;
 };
 
-/// Requests a membership change of one Raft group.
-struct members_change_command {
-  members_client::change_request change;
-  std::chrono::milliseconds timeout{0};
-  std::function<void(const change_outcome&)> callback;
+/// The outcome of a leadership transfer.
+struct transfer_outcome {
+  enum class kind { done, rejected, unknown } status = kind::unknown;
+  std::string text;  ///< A human-readable explanation.
 };
 
 /// Requests a leadership transfer from the leader of a group to `target`. The outcome is
@@ -70,10 +69,9 @@ struct members_change_command {
 struct leader_transfer_command {
   std::string service;
   partition_id partition;
-  /// The new leader, which may have joined later and be absent from the configuration file.
-  peer target;
+  node_id target;
   std::chrono::milliseconds timeout{0};
-  std::function<void(const change_outcome&)> callback;
+  std::function<void(const transfer_outcome&)> callback;
 };
 
 actor_key admin_key();

@@ -9,11 +9,8 @@ namespace understudy {
 namespace {
 
 using layout_kind = service_layout::kind;
-/// The status of one replica.
-struct replica_report : message::ServiceStatus::Reader {
-  /// The members of the replica's group. A report may list the members only in its summary.
-  capnp::List<message::ServiceStatus::Member>::Reader members;
-};
+using replica_report = message::ServiceStatus::Reader;
+
 /// The reports about one partition, in the order of the nodes.
 using partition_reports = std::vector<std::optional<replica_report>>;
 
@@ -75,8 +72,7 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
     if (!each.status) continue;
     for (auto other : each.status->getNodes()) {
       // A node with an older view may still list a removed node.
-      if (!is_elastic(*layout.view) || each.status->getViewVersion() > layout.view->version)
-        add(other.getName());
+      if (each.status->getViewVersion() > layout.view->version) add(other.getName());
       const auto at = position_of(nodes, other.getName());
       if (at && !nodes[*at].status && other.getState() == "alive")
         nodes[*at].presence = *at < observations.size() ? node_presence::silent : node_presence::up;
@@ -93,11 +89,9 @@ std::vector<partition_reports> reports_about(const service_layout& service,
     if (!nodes[i].status) continue;
     for (auto summary : nodes[i].status->getServices()) {
       if (summary.getName() != service.name) continue;
-      if (service.partitions == 1) reports[0][i] = {summary, summary.getMembers()};
+      if (service.partitions == 1) reports[0][i] = summary;
       for (auto each : summary.getPerPartition())
-        if (each.getPartition() < service.partitions)
-          reports[each.getPartition()][i] = {each,
-                                             (each.hasMembers() ? each : summary).getMembers()};
+        if (each.getPartition() < service.partitions) reports[each.getPartition()][i] = each;
     }
   }
   return reports;
@@ -174,13 +168,14 @@ class partition_assessor {
   bool add_raft_members() {
     std::optional<replica_report> source;
     for (const auto& report : reports_)
-      if (report && report->getRole() != message::Role::PROXY && report->members.size() > 0 &&
+      if (report && report->getRole() != message::Role::PROXY && report->getMembers().size() > 0 &&
           (!source || report->getLastIndex() > source->getLastIndex()))
         source = report;
     if (health_.leader)
-      if (const auto& own = reports_[*health_.leader]; own && own->members.size() > 0) source = own;
+      if (const auto& own = reports_[*health_.leader]; own && own->getMembers().size() > 0)
+        source = own;
     if (!source) return false;
-    for (auto member : source->members) {
+    for (auto member : source->getMembers()) {
       const bool votes = !member.getKind().startsWith("learner");
       health_.voters += votes ? 1 : 0;
       if (const auto at = position_of(nodes_, member.getName())) {
@@ -292,17 +287,9 @@ metadata_health assess_metadata(const cluster_view& view, const std::vector<node
 
 /// Marks the nodes that store no partition of a service, and are members nevertheless.
 void add_members_without_replicas(const cluster_layout& layout, std::vector<node_health>& nodes) {
-  // The command `members` decides the members of a Raft group without a replication factor.
-  const auto has_own_members = [&](const service_layout& each) {
-    const auto found = layout.view->placements.find(each.name);
-    return each.type == layout_kind::leader_follower &&
-           (found == layout.view->placements.end() || found->second.replication_factor == 0);
-  };
-  const bool uses_all_nodes =
-      layout.services.empty() || !std::ranges::all_of(layout.services, has_own_members);
   const auto* row = layout.view->find_assignment(metadata_group_name, 0);
   for (auto& node : nodes)
-    node.is_member |= (uses_all_nodes && is_active_node(layout, node.name)) ||
+    node.is_member |= is_active_node(layout, node.name) ||
                       (row != nullptr && row->has_replica(node_id_of(node.name)));
 }
 

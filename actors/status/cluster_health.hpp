@@ -61,6 +61,7 @@ cluster_layout layout_of(const cluster_config& config);
 /// Returns true if `node` is a replica of `row`, and no move is still adding the node.
 bool is_settled_replica(const assignment& row, node_id node);
 /// Returns true if the cluster of `view` has a metadata group, so that nodes can join and leave.
+/// The nodes of `guard` are fixed.
 bool is_elastic(const cluster_view& view);
 /// Returns a view's version without the generation, which is the number that operators see.
 constexpr std::uint64_t version_in_generation(std::uint64_t version) {

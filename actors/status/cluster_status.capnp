@@ -1,66 +1,159 @@
 @0x9b1d6ef2a0c47358;
-# The output of `status --json`, and the HTTP messages of the commands `nodes`, `lead` and
-# `dead-letters`.
+# The status document of a cluster, which the dashboard and the commands read. The JSON keys are given
+# by $Json.name. A Float64 is null in JSON if the figure is not known. Times are milliseconds since the
+# Unix epoch.
 
 using Cxx = import "/capnp/c++.capnp";
 using Json = import "/capnp/compat/json.capnp";
 using NodeStatus = import "/messages/status.capnp".NodeStatus;
 $Cxx.namespace("understudy::message");
 
-struct ClusterStatus {
+struct ClusterStatus {       # The response to GET /api/v1/cluster, and the output of `status --json`.
   cluster @0 :Text;
   nodes @1 :List(Node);
+  node @2 :Text;             # The node that has collected the reports.
+  timeMillis @3 :Int64 $Json.name("time_ms");
+  canOperate @4 :Bool $Json.name("can_operate");  # True if the client has the role `operate`.
+  verdict @5 :Finding;       # The first of `findings`.
+  findings @6 :List(Finding);
+  services @7 :List(Service);
+  membership @8 :NodeList;
+  availability @9 :Availability;
+
+  # The history. Absent with ?status=true.
+  requests @10 :Requests;
+  outages @11 :List(Outage);
+  events @12 :List(Event);
+  timeline @13 :List(Phase);
+
+  struct Finding {           # See verdict.hpp.
+    level @0 :Text;          # healthy | degraded | unavailable
+    reason @1 :Text;
+    nextStep @2 :Text $Json.name("next_step");
+  }
 
   struct Node {
+    # Only with ?status=true. The command `status` asks a node itself if the document lacks its status.
+    node @0 :Text;           # Equals `name`.
+    reachable @1 :Bool;      # True if the node has reported its status.
+    error @2 :Text;          # Why the command cannot reach the node.
+    status @3 :NodeStatus;   # As in GET /api/v1/status?partitions=true.
+    foreign @4 :Bool;        # True if the node belongs to another cluster with the same name.
+
+    name @5 :Text;
+    state @6 :Text;          # up | silent | unreachable
+    member @7 :Bool;         # False if no service uses the node, for example after a drain.
+    stale @8 :Bool;          # True if the node has no current report.
+    url @9 :Text;            # The address of the node's dashboard.
+    lastContactMillis @10 :Float64 = nan $Json.name("last_contact_ms");
+    dialError @11 :Text $Json.name("dial_error");
+
+    # From the node's last report.
+    reportAgeMillis @12 :Float64 = nan $Json.name("report_age_ms");
+    version @13 :Text;
+    applicationVersion @14 :Text $Json.name("application_version");
+    uptimeMillis @15 :Float64 = nan $Json.name("uptime_ms");
+    memory @16 :NodeStatus.Usage;
+    descriptors @17 :NodeStatus.Usage;
+    disk @18 :NodeStatus.Usage;
+    clockOffsetMillis @19 :Float64 = nan $Json.name("clock_offset_ms");
+    actors @20 :List(Actor);   # The supervision tree in preorder.
+  }
+
+  struct Actor {
+    name @0 :Text;
+    depth @1 :UInt8;
+    running @2 :Bool;
+    restarts @3 :UInt64;
+    lastFailure @4 :Text $Json.name("last_failure");  # Empty unless the client is an operator.
+    omittedChildren @5 :UInt32 $Json.name("omitted_children");
+  }
+
+  struct Service {
+    name @0 :Text;
+    kind @1 :Text;             # A replication pattern, or stateless | singleton | address
+    levels @2 :List(Text);     # The health of each partition.
+    leaders @3 :List(Text);    # The leader of each partition, or an empty string.
+    replicas @4 :List(Replicas);
+    lostWrites @5 :UInt64 $Json.name("lost_writes");
+    conflicts @6 :UInt64;
+    addresses @7 :List(Text);
+    outbox @8 :NodeStatus.Outbox;  # As the node with the oldest message sees it.
+  }
+
+  struct Replicas {            # The replicas of one service on one node.
     node @0 :Text;
-    reachable @1 :Bool;
-    error @2 :Text;          # The reason why the node is unreachable.
-    status @3 :NodeStatus;   # The node's response to GET /api/v1/status.
-    foreign @4 :Bool;       # True if the node belongs to another cluster with the same name.
+    roles @1 :List(Text);      # By partition.
+    lagEntries @2 :List(UInt64) $Json.name("lag_entries");  # By partition.
+    behind @3 :List(UInt32);   # The partitions whose replica is starting, recovering or lagging.
+    moving @4 :List(UInt32);   # The partitions whose replica a move adds or removes.
+  }
+
+  struct Availability {
+    lastMinute @0 :Share $Json.name("last_minute");
+    lastFiveMinutes @1 :Share $Json.name("last_5_minutes");
+    sinceStart @2 :Share $Json.name("since_start");
+    startMillis @3 :Int64 $Json.name("start_ms");
+  }
+
+  struct Share {               # The share of the requests of a period that were answered.
+    requests @0 :UInt64;
+    answered @1 :UInt64;
+    percent @2 :Float64 = nan;
+    p50Micros @3 :Float64 = nan $Json.name("p50_us");
+    p99Micros @4 :Float64 = nan $Json.name("p99_us");
+  }
+
+  struct Requests {
+    firstSecond @0 :Int64 $Json.name("first_second");
+    all @1 :Series;
+    types @2 :List(Series);    # The most frequent request types.
+  }
+
+  struct Series {              # Each list has one element per second.
+    service @0 :Text;
+    type @1 :Text;
+    done @2 :List(UInt64);     # One list for each request_result.
+    rejected @3 :List(UInt64);
+    unavailable @4 :List(UInt64);
+    unknown @5 :List(UInt64);
+    error @6 :List(UInt64);
+    p50Micros @7 :List(Float64) $Json.name("p50_us");
+    p99Micros @8 :List(Float64) $Json.name("p99_us");
+    window @9 :Share;
+  }
+
+  struct Outage {
+    service @0 :Text;
+    startMillis @1 :Int64 $Json.name("start_ms");
+    lengthMillis @2 :Int64 $Json.name("length_ms");
+    ongoing @3 :Bool;
+    partitions @4 :UInt32;
+    cause @5 :Text;
+    seenBy @6 :List(Text) $Json.name("seen_by");
+  }
+
+  struct Event {
+    timeMillis @0 :Int64 $Json.name("time_ms");
+    node @1 :Text;
+    kind @2 :Text;
+    text @3 :Text;
+  }
+
+  struct Phase {               # A period in which no node has failed, returned, or changed its role.
+    startMillis @0 :Int64 $Json.name("start_ms");
+    nodes @1 :List(Lane);
+
+    struct Lane {
+      name @0 :Text;
+      reachable @1 :Bool;
+      leads @2 :UInt32;        # The partitions that the node leads.
+      holds @3 :UInt32;        # The singletons and virtual addresses that the node holds.
+    }
   }
 }
 
-struct LeaderTransferRequest {        # The body of POST /api/v1/leaders/SERVICE.
-  node @0 :Text;             # The name of the node that should become the leader.
-}
-
-struct LeaderTransferReply {        # The response to a LeaderTransferRequest.
-  outcome @0 :Text;          # done | rejected | unknown
-  reason @1 :Text;
-  text @2 :Text;             # A human-readable description of the outcome.
-}
-
-struct MembersChangeReply {
-  # The fields of POST /api/v1/services/SERVICE/members that the command line prints.
-  text @0 :Text;             # A human-readable description of the outcome.
-  error @1 :Text;            # Set instead of `text` if the request is invalid.
-}
-
-struct DeadLetterList {
-  # The fields of GET /api/v1/dead-letters/SERVICE that the command line prints.
-  total @0 :UInt64;
-  deadLetters @1 :List(Letter) $Json.name("dead_letters");
-  cursor @2 :Text;           # Selects the next page. Not set on the last page.
-
-  struct Letter {
-    id @0 :Text;
-    kind @1 :Text;
-    from @2 :Text;
-    to @3 :Text;
-    type @4 :Text;
-    failure @5 :Text;
-    crashed @6 :Bool;
-  }
-}
-
-struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Proto message.
-  cluster @0 :Text;
-  clusterId @1 :UInt64;      # 0 until the node has learned the id.
-  node @2 :Text;
-  view @3 :Data;             # The node's view as encoded by encode_view(), without the join tokens.
-}
-
-struct NodeList {            # The response to GET /api/v1/nodes, and the output of `nodes --json`.
+struct NodeList {            # The output of `nodes --json`. GET /api/v1/nodes returns only this part.
   cluster @0 :Text;
   node @1 :Text;             # The node whose view the list shows.
   viewVersion @2 :UInt64 $Json.name("view_version");
@@ -84,6 +177,7 @@ struct NodeList {            # The response to GET /api/v1/nodes, and the output
     inMetadataGroup @10 :Bool $Json.name("in_metadata_group");
     rebuildInMillis @11 :Int64 $Json.name("rebuild_in_ms");
     # The time until the replicas of an unreachable node are rebuilt on other nodes, or else -1.
+    witness @12 :Bool;       # True if the node votes, but stores no records.
   }
 
   struct Move {
@@ -95,11 +189,4 @@ struct NodeList {            # The response to GET /api/v1/nodes, and the output
     percent @5 :UInt8;       # The share of the data that has been copied.
     waitsFor @6 :Text $Json.name("waits_for");
   }
-}
-
-struct NodeCommandReply {    # The response to POST /api/v1/nodes/NAME/ACTION.
-  outcome @0 :Text;          # done | rejected | unknown
-  reason @1 :Text;
-  text @2 :Text;
-  viewVersion @3 :UInt64 $Json.name("view_version");  # The first view that reflects the command.
 }

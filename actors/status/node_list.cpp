@@ -164,6 +164,7 @@ class node_list_writer {
     out.setLeaders(leaders_on(node));
     const auto* group = view_.find_assignment(metadata_group_name, 0);
     out.setInMetadataGroup(group != nullptr && group->involves(node.id));
+    out.setWitness(node.is_witness);
     out.setRebuildInMillis(-1);
     if (controller_ == nullptr || !usage.is_replaceable ||
         node.membership != node_membership::active)

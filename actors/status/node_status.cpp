@@ -2,7 +2,6 @@
 
 #include "actors/http/admin_api.hpp"
 #include "actors/node/entity_setup.hpp"
-#include "actors/status/cluster_health.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/cluster/user_directory.hpp"
@@ -41,14 +40,6 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view
     auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
     out.setLastContactMillis(age.count());
   }
-}
-
-std::vector<peer> configured_and_added_nodes(const node_context& node, const node_snapshot& view) {
-  auto peers = node.nodes();
-  if (is_elastic(*view.cluster)) return peers;
-  for (const auto& peer_status : view.peers)
-    if (!node.has_node(peer_status.node)) peers.push_back({peer_status.node, peer_status.name});
-  return peers;
 }
 
 void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
@@ -105,7 +96,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   status.setViewVersion(view.cluster->version);
   if (const auto controller = controller_of(view); !controller.empty())
     status.setController(controller);
-  const auto peers = configured_and_added_nodes(node, view);
+  const auto peers = node.nodes();
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], view, peers[i], node);
@@ -124,11 +115,10 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
 std::string node_status_json(const node_context& node, const node_snapshot& view,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension) {
-  capnp::MallocMessageBuilder arena;
-  auto status = arena.initRoot<message::NodeStatus>();
-  fill_node_status(status, node, view, services, per_partition);
-  if (extension) extension(node, status);
-  return to_json(status.asReader());
+  return make_json<message::NodeStatus>([&](auto status) {
+    fill_node_status(status, node, view, services, per_partition);
+    if (extension) extension(node, status);
+  });
 }
 
 std::string controller_of(const node_snapshot& view) {
@@ -138,9 +128,9 @@ std::string controller_of(const node_snapshot& view) {
   return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
 }
 
-std::string dial_errors_text(const node_context& node, const node_snapshot& view) {
+std::string dial_errors_text(const node_context& node) {
   std::string text;
-  for (const auto& each : configured_and_added_nodes(node, view))
+  for (const auto& each : node.nodes())
     if (const auto error = dial_error_of(node, each.id); !error.empty())
       text += "; cannot reach " + each.name + " at " + error;
   return text;
@@ -157,17 +147,6 @@ std::string services_with_full_disk(const node_snapshot& view) {
     if (full) names += (names.empty() ? "" : ", ") + service;
   }
   return names;
-}
-
-bool has_member(const node_snapshot& view, const std::string& service, std::string_view name) {
-  const auto it = view.services.find(service);
-  if (it == view.services.end()) return false;
-  for (const auto& [partition, status_frame] : it->second) {
-    opened_frame opened{status_frame};
-    for (auto group_member : opened.body<message::ServiceStatus>().getMembers())
-      if (group_member.getName().cStr() == name) return true;
-  }
-  return false;
 }
 
 }  // namespace understudy

@@ -35,11 +35,8 @@ std::string controller_of(const node_snapshot& view);
 /// disk space, or an empty string if no service does.
 std::string services_with_full_disk(const node_snapshot& view);
 
-/// Returns true if any group of the service has a member called `name`.
-bool has_member(const node_snapshot& view, const std::string& service, std::string_view name);
-
 /// Returns "; cannot reach NODE at ADDRESS: ERROR" for each peer whose last connection attempt has
 /// failed, for appending to the reason why the node is not ready.
-std::string dial_errors_text(const node_context& node, const node_snapshot& view);
+std::string dial_errors_text(const node_context& node);
 
 }  // namespace understudy

@@ -137,7 +137,6 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   switch (status.getRole()) {
     case message::Role::ACTIVE:
     case message::Role::PASSIVE: return {};  // These roles need no leader.
-    case message::Role::REMOVED:
     case message::Role::REJECTING: return name + ": " + reason;
     case message::Role::CANDIDATE:  // A candidate is not ready even if a leader is known.
       if (has_leader) break;
@@ -153,16 +152,6 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   }
   if (!reason.empty() && (!has_leader || !status.getCaughtUp())) return name + ": " + reason;
   return name + ": this replica is " + std::string{role_name(status.getRole())};
-}
-
-std::vector<std::uint32_t> partitions_led_by(const replica_statuses& view,
-                                             const std::string& node) {
-  std::vector<std::uint32_t> led;
-  for (const auto& [partition, status_frame] : view) {
-    opened_frame opened{status_frame};
-    if (is_led_by(opened.body<service_status>(), node)) led.push_back(partition);
-  }
-  return led;
 }
 
 }  // namespace understudy

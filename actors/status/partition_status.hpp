@@ -31,7 +31,4 @@ void fill_defaults(message::ServiceStatus::Builder out);
 /// string if the replica is ready. `name` is the name of the replica's group.
 std::string replica_unready_reason(const std::string& name, message::ServiceStatus::Reader status);
 
-/// Returns the indexes of the partitions in `view` that `node` leads.
-std::vector<std::uint32_t> partitions_led_by(const replica_statuses& view, const std::string& node);
-
 }  // namespace understudy

@@ -1,6 +1,5 @@
 #include "actors/status/resource_status.hpp"
 
-#include "runtime/json/json.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/memory_limit.hpp"
 
@@ -72,8 +71,8 @@ void update_resource_metrics(const node_context& node) {
   }
 }
 
-std::string ready_body(const node_context& node, const std::string& full_services,
-                       bool lacks_metadata_majority) {
+std::string readiness_warning(const node_context& node, const std::string& full_services,
+                              bool lacks_metadata_majority) {
   std::vector<std::string> warnings;
   if (!full_services.empty()) warnings.push_back("disk full: " + full_services);
   const auto memory = node.memory ? node.memory->status() : memory_status{};
@@ -84,9 +83,7 @@ std::string ready_body(const node_context& node, const std::string& full_service
     warnings.push_back("memory limit reached on " + memory.exhausted_peers);
   if (lacks_metadata_majority)
     warnings.emplace_back("the metadata group has no majority: joins and moves wait");
-  if (warnings.empty()) return R"({"status":"ready"})";
-  return R"({"status":"ready","warning":)" + to_json(fmt::format("{}", fmt::join(warnings, "; "))) +
-         "}";
+  return fmt::format("{}", fmt::join(warnings, "; "));
 }
 
 }  // namespace understudy

@@ -17,10 +17,10 @@ void add_resource_status(const node_context& node, message::NodeStatus::Builder 
 /// Sets the gauges for memory and disk space to the current values. Call before a scrape.
 void update_resource_metrics(const node_context& node);
 
-/// Returns the JSON body of a ready node. The body has a warning while the node rejects writes for
-/// lack of memory, or because the disks of `full_services` (a comma-separated list) are full, and
-/// while the metadata group lacks its majority.
-std::string ready_body(const node_context& node, const std::string& full_services,
-                       bool lacks_metadata_majority);
+/// Returns the warning of a ready node, or an empty string. A node warns while it rejects writes
+/// for lack of memory, or because the disks of `full_services` (a comma-separated list) are full,
+/// and while the metadata group lacks its majority.
+std::string readiness_warning(const node_context& node, const std::string& full_services,
+                              bool lacks_metadata_majority);
 
 }  // namespace understudy

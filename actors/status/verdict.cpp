@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 namespace understudy {
 
@@ -92,7 +93,24 @@ void add_outages(const cluster_health& health, std::vector<finding>& found) {
                              : fmt::format("{} of {} partitions of {} {}", count, all.size(),
                                            service.layout->name, count == 1 ? "has" : "have");
     found.push_back(explain_outage(health, *service.layout, *worst, subject));
+    if (found.back().reason.find(worst->reason) == std::string::npos)
+      found.push_back({health_level::unavailable, service.layout->name + ": " + worst->reason,
+                       found.back().next_step});
   }
+}
+
+/// Reports why nodes cannot connect to other nodes. The nodes with the same error share a finding.
+void add_dial_errors(const cluster_health& health, std::vector<finding>& found) {
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> reporters;
+  for (const auto& node : health.nodes)
+    for (auto other : node.status.value_or(message::NodeStatus::Reader{}).getNodes())
+      if (other.hasDialError() && other.getState() != "alive" && reporters.size() < findings_max)
+        reporters[{other.getName(), other.getDialError()}].push_back(node.name);
+  for (const auto& [failed, names] : reporters)
+    found.push_back({health_level::degraded,
+                     fmt::format("{} cannot reach {} at {}", fmt::join(names, ", "), failed.first,
+                                 failed.second),
+                     "check that " + failed.first + " runs at this address"});
 }
 
 void add_unfinished_restore(const cluster_health& health, std::vector<finding>& found) {
@@ -191,7 +209,7 @@ void add_link_findings(const cluster_health& health, const node_health& node,
     const auto known = std::ranges::find(health.nodes, name, &node_health::name);
     const auto offset_ms = other.getClockOffsetMillis();
     if (other.getForeign().size() > 0)
-      add(node.name + " rejects a foreign node named " + name,
+      add(node.name + " rejects a foreign node named " + name + ": " + other.getForeign().cStr(),
           "correct the address or the data directory of " + name);
     else if (known != health.nodes.end() && known->is_member && known->status &&
              other.getState() != "alive")
@@ -286,9 +304,20 @@ std::vector<finding> findings_of(const cluster_health& health) {
                        "check the load of " + node.name + " and the network to " + node.name});
   }
   if (found.empty()) return {healthy_finding(health)};
+  add_dial_errors(health, found);  // A drained node may be stopped, so these only add the causes.
   found.resize(std::min(found.size(), findings_max));
   for (auto& each : found) each.reason.resize(std::min(each.reason.size(), finding_bytes_max));
   return found;
+}
+
+void write_findings(message::ClusterStatus::Builder out, const cluster_health& health) {
+  const auto found = findings_of(health);
+  for (unsigned i = 0; auto each : out.initFindings(static_cast<unsigned>(found.size()))) {
+    each.setLevel(name_of(found[i].level));
+    each.setReason(found[i].reason);
+    each.setNextStep(found[i++].next_step);
+  }
+  out.setVerdict(out.getFindings()[0]);
 }
 
 }  // namespace understudy

@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "actors/status/cluster_status.capnp.h"
+
 namespace understudy {
 
 /// One statement about the health of a cluster. The texts start in lowercase and have no final
@@ -25,6 +27,9 @@ struct finding {
 /// Returns between 1 and 20 findings, the most severe finding first. The first finding is the
 /// verdict.
 std::vector<finding> findings_of(const cluster_health& health);
+
+/// Writes the findings_of() `health` and the verdict into the status document `out`.
+void write_findings(message::ClusterStatus::Builder out, const cluster_health& health);
 
 /// Joins names as in "a, b and c". `conjunction` stands before the last name.
 std::string join_names(const std::vector<std::string>& names, std::string_view conjunction = "and");

@@ -14,7 +14,7 @@ elastic_operator::elastic_operator(simulation& sim, node_program program)
   sim_.add_check("cluster view", [this] { return check_views(); });
 }
 
-void elastic_operator::join(const std::string& name, const std::string& zone) {
+void elastic_operator::join(const std::string& name, const std::string& zone, bool as_witness) {
   const auto start_with_view = [this](caf::actor_system& system, const node_ptr& node) {
     if (newest_->find(node->id) == nullptr)
       throw std::runtime_error{node->name + " is not a member of the cluster"};
@@ -26,7 +26,7 @@ void elastic_operator::join(const std::string& name, const std::string& zone) {
     return program_(system, node);
   };
   auto& added = sim_.add_node(name, start_with_view, /*is_member=*/false);
-  const peer joining{.id = added.id(), .name = name, .zone = zone};
+  const peer joining{.id = added.id(), .name = name, .zone = zone, .is_witness = as_witness};
   repeat(
       [joining](message::ClusterCommand::Builder command) {
         auto request = command.initJoin();
@@ -64,7 +64,7 @@ void elastic_operator::take_node_changes(fault_plan& plan) {
         if (each.kind == fault_kind::remove)
           set_membership(name, node_membership::leaving);
         else if (std::ranges::count(sim_.nodes(), name) == 0)
-          join(name, {});
+          join(name, {}, false);
     });
     return true;
   });

@@ -1,5 +1,5 @@
 #pragma once
-/// Plays the operator of a simulated cluster with a metadata group, and checks the invariants of
+/// Plays the operator of a simulated cluster, and checks the invariants of
 /// the cluster view after every event:
 /// - All nodes that have a view of the same version have the same view.
 /// - A node has stored each view that it uses.
@@ -22,7 +22,7 @@ class elastic_operator {
 
   /// Adds a node to the cluster, and starts the node once the controller has accepted it. Whenever
   /// the node starts with an empty disk, it gets the newest view, as with `run --join --replace`.
-  void join(const std::string& name, const std::string& zone);
+  void join(const std::string& name, const std::string& zone, bool as_witness);
   void set_membership(const std::string& name, node_membership next);
   /// Removes the joins and removals from `plan`, and schedules them relative to the current time.
   void take_node_changes(fault_plan& plan);

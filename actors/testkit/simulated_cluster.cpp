@@ -120,10 +120,13 @@ struct simulated_cluster::instruments {
 
 cluster_config simulated_config(const std::string& service, const cluster_options& options) {
   cluster_config config;
-  for (const auto& [name, priority] : options.priorities) {
+  if (2 * options.witnesses >= options.nodes && options.witnesses > 0)
+    throw std::invalid_argument{"fewer than half of the nodes may be witnesses"};
+  for (const auto& name : node_names(options.nodes)) {
     auto& node = config.nodes.emplace_back();
     node.name = name;
-    node.priority = priority;
+    node.is_witness = config.nodes.size() + options.witnesses > options.nodes;
+    if (options.priorities.contains(name)) node.priority = options.priorities.at(name);
   }
   if (!service.empty())
     config.services.push_back(
@@ -134,26 +137,16 @@ cluster_config simulated_config(const std::string& service, const cluster_option
          .conflicts = options.conflicts,
          .partitions = options.partitions,
          .replicas = options.replicas,
-         .client_coordinated = options.clients_coordinate,
-         .witnesses = witnesses_of(options)});
+         .client_coordinated = options.clients_coordinate});
   config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 256u << 10;
-  config.has_metadata_group = options.elastic;
   if (options.configure) options.configure(config);
   return config;
 }
 
 fault_plan fault_plan_of(const cluster_options& options) {
-  if (options.plan)
-    return expand_plan(*options.plan, options.seed, node_names(options.nodes + options.spares));
-  return make_fault_plan(options.seed, node_names(options.nodes + options.spares),
-                         options.fault_intensity, options.fault_duration);
-}
-
-std::vector<std::string> witnesses_of(const cluster_options& options) {
-  if (2 * options.witnesses >= options.nodes && options.witnesses > 0)
-    throw std::invalid_argument{"fewer than half of the nodes may be witnesses"};
-  const auto all_names = node_names(options.nodes);
-  return {all_names.end() - static_cast<std::ptrdiff_t>(options.witnesses), all_names.end()};
+  if (options.plan) return expand_plan(*options.plan, options.seed, node_names(options.nodes));
+  return make_fault_plan(options.seed, node_names(options.nodes), options.fault_intensity,
+                         options.fault_duration);
 }
 
 simulated_cluster::simulated_cluster(cluster_options options, std::function<service()> factory)
@@ -185,7 +178,6 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
                                      std::string service, partitioning partitions)
     : service_(std::move(service)),
       partitions_(std::move(partitions)),
-      spare_program_(options.spares > 0 ? program : node_program{}),
       final_timeline_(std::move(options.final_timeline)),
       invariants_(4 * duration{options.timing.election_timeout_min}),
       sim_({.nodes = node_names(options.nodes),
@@ -194,14 +186,11 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
             .restart_delay = options.restart_delay},
            program),
       plan_(fault_plan_of(options)),
-      witnesses_(witnesses_of(options)),
       replication_(options.replication),
       priorities_(options.priorities) {
-  if (options.elastic) operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
+  operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
   for (std::uint32_t i = 0; i < partitions_.count; ++i)
     groups_.push_back(group_name(service_, {i, partitions_.count}));
-  const auto all_names = node_names(options.nodes + options.spares);
-  spares_.assign(all_names.begin() + static_cast<std::ptrdiff_t>(options.nodes), all_names.end());
   sim_.add_replica_check(
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
         if (violates_zero_priority(host.name(), replica))
@@ -223,29 +212,20 @@ simulated_cluster::~simulated_cluster() {
   if (final_timeline_) *final_timeline_ = sim_.timeline().text(200);
 }
 
-void simulated_cluster::start_spares() {
-  for (const auto& name : std::exchange(spares_, {})) sim_.add_node(name, spare_program_).start();
-}
-
-elastic_operator& simulated_membership::cluster_operator() const {
-  if (!operator_) throw std::logic_error{"nodes join and leave only with cluster_options::elastic"};
-  return *operator_;
-}
-
-void simulated_membership::join(const std::string& name, const std::string& zone) {
-  cluster_operator().join(name, zone);
+void simulated_membership::join(const std::string& name, const std::string& zone, bool as_witness) {
+  operator_->join(name, zone, as_witness);
 }
 
 void simulated_membership::set_membership(const std::string& name, node_membership next) {
-  cluster_operator().set_membership(name, next);
+  operator_->set_membership(name, next);
 }
 
 view_ptr simulated_membership::view() const {
-  return cluster_operator().view();
+  return operator_->view();
 }
 
 bool simulated_membership::wait_for_moves(duration limit) {
-  return cluster_operator().wait_for_moves(limit);
+  return operator_->wait_for_moves(limit);
 }
 
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
@@ -474,14 +454,14 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
 
 void simulated_cluster::run_safety_phase() {
   auto faults = plan_;
-  if (operator_) operator_->take_node_changes(faults);
+  operator_->take_node_changes(faults);
   sim_.play(std::move(faults));
   sim_.run_for(plan_.length);
 }
 
 void simulated_cluster::run_liveness_phase(duration limit) {
   sim_.heal_all();
-  if (operator_ && !wait_for_moves(3 * limit))
+  if (has_metadata_group() && !wait_for_moves(3 * limit))
     sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
   const auto deadline = now() + limit;
   if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
@@ -508,10 +488,16 @@ void simulated_cluster::await_agreement(duration deadline) {
             describe_divergence(pending.front()));
 }
 
+/// Returns false for a node program that is not made from an `app`, such as that of `guard`.
+bool simulated_cluster::has_metadata_group() const {
+  return view()->placements.contains(metadata_group_name);
+}
+
 // -- Which disks a fault may destroy without losing an acknowledged write
 
 bool simulated_cluster::may_lose_disk(const std::string& name) const {
-  if (operator_ && !may_lose_replica(name, std::string{metadata_group_name}, {})) return false;
+  if (has_metadata_group() && !may_lose_replica(name, std::string{metadata_group_name}, {}))
+    return false;
   if (replication_ == replication_pattern::leader_leader)
     return true;  // No quorum depends on the disk.
   for (std::uint32_t i = 0; i < groups_.size(); ++i) {
@@ -553,6 +539,9 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
   if (is_first_service && replicas(partition.index).empty()) return false;
   const auto log = log_directory_of(service, partition);
   const auto configurations = invariants_.last_known_voters(group_name(service, partition));
+  const auto is_witness = [is_first_service, newest = view()](node_id node) {
+    return is_first_service && newest->find(node) != nullptr && newest->find(node)->is_witness;
+  };
   return !configurations.empty() && std::ranges::all_of(configurations, [&](const auto& voters) {
     std::size_t lost = 0;
     for (const auto voter : voters)
@@ -560,12 +549,12 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
         if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, log)))
           ++lost;
     // At least this many members of any majority keep records. One of their disks must survive.
-    const auto witnesses = is_first_service ? std::min(witnesses_.size(), voters.size() / 2) : 0;
-    const auto full_replicas = voters.size() / 2 + 1 - witnesses;
-    const bool is_witness = std::ranges::find(witnesses_, name) != witnesses_.end();
+    const auto witnesses = static_cast<std::size_t>(std::ranges::count_if(voters, is_witness));
+    const auto full_replicas = voters.size() / 2 + 1 - std::min(witnesses, voters.size() / 2);
     const auto tolerated = (voters.size() - 1) / 2;
     return !voters.empty() &&
-           lost <= (is_witness ? tolerated : std::min(tolerated, full_replicas - 1));
+           lost <=
+               (is_witness(node_id_of(name)) ? tolerated : std::min(tolerated, full_replicas - 1));
   });
 }
 

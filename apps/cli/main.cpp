@@ -23,7 +23,6 @@ struct cli_options {
   token_options token;
   status_options status;
   losses_options losses;
-  members_options members;
   nodes_options nodes;
   recover_options recover;
   certs_options certs;
@@ -112,6 +111,9 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));
   for_join(
       run->add_flag("--replace", options.replaces, "Take the name of a node whose data is lost"));
+  for_join(run->add_flag("--witness", options.is_witness,
+                         "Join as a witness, which votes but stores no records")
+               ->excludes("--processes"));
   for_join(run->add_option("--join-timeout", options.timeout_seconds,
                            "How many seconds to wait for the cluster")
                ->check(CLI::Range(0, 86'400))
@@ -191,29 +193,6 @@ void add_losses_command(command_parser& parser, cli_options& cli) {
       "DEL\n"
       "overwrites newer writes, and an increment is added to the current value.\n"
       "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
-}
-
-void add_members_command(command_parser& parser, cli_options& cli) {
-  auto& members = cli.members;
-  auto* command =
-      parser.add_command("members", "List, add, promote or remove members of a replicated service");
-  command->add_option("ACTION", members.action, "list, add, promote or remove")
-      ->check(CLI::IsMember({"list", "add", "promote", "remove"}))
-      ->capture_default_str();
-  command->add_option("-n,--node", members.node, "The node to add, promote or remove");
-  command->add_option("--address", members.address,
-                      "Cluster address of the new member, HOST:PORT (default: from the "
-                      "configuration file)");
-  command->add_flag("--witness", members.witness,
-                    "Add the node as a witness, which votes but stores no records");
-  command->add_option("--service", members.service,
-                      "The service (default: the only replicated service)");
-  command->add_option("--partition", members.partition, "Only this partition (default: all)");
-  command->footer(
-      "A node joins as a learner, which receives the log but does not vote. Promote it once it\n"
-      "has caught up. To replace a machine: add the new node, promote it, remove the old node.\n"
-      "Every change is safe to retry. The exit code is 0 once the change is committed, otherwise "
-      "1.");
 }
 
 void add_nodes_command(command_parser& parser, nodes_options& options, token_options& token) {
@@ -308,7 +287,6 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   parser.add_certs_command(cli.certs);
   parser.add_users_command(cli.users);
   add_losses_command(parser, cli);
-  add_members_command(parser, cli);
   add_nodes_command(parser, cli.nodes, cli.token);
   add_recover_command(parser, cli.recover);
   add_dead_letters_command(parser, cli.dead_letters);
@@ -342,8 +320,8 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
       ->required()
       ->expected(2, 5);
   call->footer(call_help_text(application));
-  for (const auto* each : {"status", "nodes", "members", "lead", "call", "backup", "restore",
-                           "dead-letters", "losses"})
+  for (const auto* each :
+       {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters", "losses"})
     parser.find_command(each)->add_option(
         "--admin", cli.admin,
         "The admin address of any node, HOST:PORT. Needs no configuration file");
@@ -371,22 +349,17 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
   if (!found)
     return report_failure(found.error().text,
                           found.error().code == errc::invalid_config ? exit_usage : exit_failed);
-  const auto& [config, view] = *found;
+  const auto& config = (*found).config;
   if (cli.nodes.action == "token")
     return cli.nodes.name.empty()
                ? run_token_command(file, config, cli.token)
                : usage_error("nodes token takes no name; omit the name, or use --replace NAME");
-  if (parser.is_selected("nodes")) return run_nodes_command(config, *view, cli.nodes);
+  if (parser.is_selected("nodes")) return run_nodes_command(config, *(*found).view, cli.nodes);
   if (parser.is_selected("losses")) return replay_losses(application, config, cli.losses);
-  if (parser.is_selected("status")) return show_status(config, view, cli.status);
-  // A node that `members add` introduces is in the file, but not in the view yet.
-  if (const auto* added = file.find_node(cli.members.node);
-      added && cli.members.action == "add" && cli.members.address.empty())
-    cli.members.address = to_string(added->address);
-  if (parser.is_selected("members")) return run_members_command(config, cli.members);
+  if (parser.is_selected("status")) return show_status(*found, cli.status);
   if (parser.is_selected("backup")) return run_backup_command(config, cli.backup);
   if (parser.is_selected("restore")) return run_restore_command(application, &config, cli.restore);
-  if (parser.is_selected("lead")) return transfer_leadership(config, cli.lead);
+  if (parser.is_selected("lead")) return transfer_leadership(*found, cli.lead);
   if (parser.is_selected("dead-letters"))
     return run_dead_letters_command(application, config, cli.dead_letters);
   return call_service(application, config, cli.call, cli.call_args);

@@ -166,7 +166,8 @@ class guard_node final : public understudy::node_assembly {
   }
 
   understudy::dashboard_settings make_dashboard() const {
-    auto result = understudy::dashboard_settings_of(settings_.cluster);
+    understudy::dashboard_settings result{understudy::layout_of(settings_.cluster),
+                                          settings_.cluster.uses_tls()};
     result.layout.services = {{.name = group_name,
                                .type = understudy::service_layout::kind::address,
                                .uses_lease = settings_.safety == ap::safety::lease}};

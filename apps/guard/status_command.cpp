@@ -1,6 +1,6 @@
-#include "actors/http/admin_client.hpp"
 #include "actors/replica/reporting.hpp"
-#include "actors/status/cluster_status.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/cluster_status.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
@@ -13,6 +13,8 @@
 #include <cstdio>
 #include <string>
 #include <thread>
+
+#include "actors/http/api.capnp.h"
 
 namespace guard {
 
@@ -39,8 +41,10 @@ node_report query(const config& settings, const understudy::node_config& node) {
     return {false,
             fmt::format("{:12}  unreachable  {}\n", node.name,
                         understudy::printable(queried.error().text)),
-            "{\"node\":" + understudy::to_json(node.name) +
-                ",\"error\":" + understudy::to_json(queried.error().text) + "}"};
+            understudy::make_json<understudy::message::UnreachableNode>([&](auto out) {
+              out.setNode(node.name);
+              out.setError(queried.error().text);
+            })};
   const auto status = response.asReader().getStatus();
   node_report report{false, "", understudy::to_json(status)};
   for (const auto group : status.getServices()) {

@@ -56,6 +56,9 @@ struct peer {
   std::string key_hash = {};
   /// The sorted names of the placed groups that the node's program does not run.
   std::vector<std::string> missing_groups = {};
+  /// True if the node votes in the groups of the services, but stores none of their records. Never
+  /// changes while the node is in the cluster.
+  bool is_witness = false;
 
   friend bool operator==(const peer&, const peer&) = default;
 };

@@ -1,6 +1,6 @@
 #pragma once
-/// A local message that announces a node that was added to a replication group at run time. This
-/// node's configuration file may lack the new node or list a different address. The message goes to
+/// A local message that announces a node that is new in the cluster view, or has a new address. The
+/// message goes to
 /// the heartbeat monitor (the failure detector) and to the link broker (the owner of the TCP
 /// connections). Both tolerate duplicates.
 

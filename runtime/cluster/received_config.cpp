@@ -1,5 +1,6 @@
 #include "runtime/cluster/received_config.hpp"
 
+#include "runtime/cluster/node_contact.hpp"
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/config/toml_file.hpp"
@@ -57,19 +58,9 @@ status check_has_services(const toml::table& root, const config_schema& schema) 
 }
 
 std::vector<node_config> other_nodes_of(const cluster_view& view, const own_settings& own) {
-  const auto endpoint_of = [](const std::string& text) {
-    const auto parsed = parse_endpoint(text);
-    return parsed ? *parsed : endpoint{};
-  };
   std::vector<node_config> nodes;
-  for (const auto& each : view.nodes) {
-    if (each.name == own.name) continue;
-    auto& node = nodes.emplace_back();
-    node.name = each.name;
-    node.address = endpoint_of(each.address);
-    node.admin = endpoint_of(each.admin);
-    node.certificate_name = each.certificate_name;
-  }
+  for (const auto& each : view.nodes)
+    if (each.name != own.name) nodes.push_back(contact_of(each));
   return nodes;
 }
 
@@ -118,6 +109,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     auto config = read_received_file(root, received_file, schema, other_nodes_of(view, own));
     config.shared_settings = view.settings;
     config.seeds = own.seeds;
+    config.nodes.front().is_witness = own.is_witness;
     config.uses_published_users = !config.users.empty() && own.users.empty();
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +

@@ -20,6 +20,7 @@ struct own_settings {
   std::string cluster = {};  ///< The expected name of the cluster, or empty.
   std::string users = {};    ///< The path of the users file. Empty uses the users of the view.
   std::vector<endpoint> seeds = {};
+  bool is_witness = false;
 };
 
 /// Completes `own` from the configuration file `file`: with the node's `[[node]]` table, the

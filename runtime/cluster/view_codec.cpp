@@ -131,6 +131,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setCertificateName(node.certificate_name);
   to.setKeyHash(view_data(node.key_hash));
   write_names(node.missing_groups, to.initMissingGroups(list_size(node.missing_groups)));
+  to.setIsWitness(node.is_witness);
 }
 
 peer read_node(message::ClusterNode::Reader from) {
@@ -146,7 +147,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .can_hold_addresses = from.getCanHoldAddresses(),
           .certificate_name = from.getCertificateName(),
           .key_hash = view_string(from.getKeyHash()),
-          .missing_groups = read_names(from.getMissingGroups())};
+          .missing_groups = read_names(from.getMissingGroups()),
+          .is_witness = from.getIsWitness()};
 }
 
 void write_users(const published_users& users, message::ClusterView::Users::Builder to) {

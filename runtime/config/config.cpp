@@ -219,9 +219,9 @@ void read_replicas(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("replicas")) continue;
     if (from.has("witnesses"))
-      from.fail(
-          "replicas",
-          "cannot be combined with witnesses, which are fixed nodes; remove one of the two keys");
+      from.fail("replicas",
+                "cannot be combined with witnesses, which vote in every partition; remove one of "
+                "the two keys");
     const auto nodes = out.is_received ? INT32_MAX : static_cast<std::int64_t>(out.nodes.size());
     std::ranges::find(out.services, name, &service_config::name)->replicas =
         static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));
@@ -251,26 +251,33 @@ void check_failure_domains(const toml_reader& file, const cluster_config& config
   }
 }
 
-/// Reads the witnesses of each service. Requires that the nodes have been read.
+/// Marks the nodes that the key `witnesses` names. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
-  for (const auto& [name, from] : file.tables_of("service")) {
-    if (!from.has("witnesses")) continue;
-    auto& service = *std::ranges::find(out.services, name, &service_config::name);
-    service.witnesses = from.strings("witnesses");
-    if (out.is_received) continue;  // The cluster has checked the names against its first nodes.
-    std::set<std::string> unique;
-    for (const auto& each : service.witnesses) {
-      if (out.find_node(each) == nullptr)
-        from.fail("witnesses", "there is no node \"" + each + "\"");
-      if (!unique.insert(each).second) from.fail("witnesses", "\"" + each + "\" is listed twice");
+  if (out.is_received) return;  // The cluster view says which nodes are witnesses.
+  std::set<std::string> names;
+  for (const auto& [service, from] : file.tables_of("service")) {
+    std::set<std::string> listed;
+    for (const auto& each : from.strings_or("witnesses", {})) {
+      const auto node = std::ranges::find(out.nodes, each, &node_config::name);
+      if (node == out.nodes.end()) from.fail("witnesses", "there is no node \"" + each + "\"");
+      if (!listed.insert(each).second) from.fail("witnesses", "\"" + each + "\" is listed twice");
+      if (!node->host.empty())
+        from.fail("witnesses", "a witness needs a machine of its own; remove the host of " + each);
+      node->is_witness = true;
     }
-    const auto nodes = out.nodes.size();
-    if (2 * unique.size() >= nodes)
+    if (2 * listed.size() >= out.nodes.size())
       from.fail("witnesses",
                 "fewer than half of the nodes may be witnesses, so that every majority "
                 "includes a full replica: " +
-                    std::to_string(unique.size()) + " of " + std::to_string(nodes));
+                    std::to_string(listed.size()) + " of " + std::to_string(out.nodes.size()));
+    names.merge(listed);
   }
+  for (const auto& [service, from] : file.tables_of("service"))
+    if (out.find_service(service)->replication != replication_pattern::none &&
+        from.strings_or("witnesses", {}).size() < names.size())
+      from.fail("",
+                "a witness stores no records of any service, so every replicated service must "
+                "be leader-follower and list the same witnesses");
 }
 
 /// Checks that each leader-follower service has a node that may lead. Requires that the nodes and
@@ -279,9 +286,8 @@ void check_priorities(const toml_reader& file, const cluster_config& config) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto& service = *config.find_service(name);
     if (service.replication != replication_pattern::leader_follower) continue;
-    const auto& witnesses = service.witnesses;
-    if (std::ranges::none_of(config.nodes, [&](const node_config& each) {
-          return each.priority > 0 && std::ranges::find(witnesses, each.name) == witnesses.end();
+    if (std::ranges::none_of(config.nodes, [](const node_config& each) {
+          return each.priority > 0 && !each.is_witness;
         }))
       from.fail("",
                 "no node may lead: every node has priority = 0 or is a witness; set a priority "

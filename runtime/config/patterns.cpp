@@ -77,31 +77,18 @@ constexpr rejected_key leaderless_rejects[]{
      "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
 
 constexpr pattern_labels stateless_labels{
-    "active",
-    "serves",
-    "serves",
-    "LEADER",
-    "is not replicated: every node serves requests, and there is no leader",
-    "is not replicated: the configuration file determines its nodes"};
+    "active", "serves", "serves", "LEADER",
+    "is not replicated: every node serves requests, and there is no leader"};
 
-constexpr pattern_labels leader_follower_labels{"follower", "leads", "follows", "LEADER", "", ""};
+constexpr pattern_labels leader_follower_labels{"follower", "leads", "follows", "LEADER", ""};
 
 constexpr pattern_labels leader_leader_labels{
-    "leader",
-    "leads",
-    "leads",
-    "LEADER",
-    "is led by every node: there is no single leader to select",
-    "runs on all nodes: add a node with `run --join`, and remove a node with `nodes remove`"};
+    "leader", "leads", "leads", "LEADER",
+    "is led by every node: there is no single leader to select"};
 
 constexpr pattern_labels leaderless_labels{
-    "replica",
-    "serves",
-    "serves",
-    "LEADER",
-    "is leaderless: every replica accepts requests, and there is no leader to select",
-    "gets its replicas from the cluster: add a node with `run --join`, and remove a node with "
-    "`nodes remove`"};
+    "replica", "serves", "serves", "LEADER",
+    "is leaderless: every replica accepts requests, and there is no leader to select"};
 
 constexpr std::array<pattern_traits, 4> patterns{{
     {replication_pattern::none, "none", acknowledgement::quorum, none_rejects, std::nullopt,

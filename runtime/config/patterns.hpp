@@ -35,9 +35,6 @@ struct pattern_labels {
   /// (leadership transfer) does not apply to this replication pattern. Empty if the pattern
   /// supports the command.
   std::string_view lead_unsupported;
-  /// The reason why the `members` command cannot change the members, printed after the service
-  /// name. Empty if the pattern supports membership changes.
-  std::string_view members_unsupported;
 };
 
 /// The properties of one replication pattern.

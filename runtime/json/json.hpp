@@ -10,6 +10,7 @@
 #include <understudy/service.hpp>
 
 #include <capnp/dynamic.h>
+#include <capnp/message.h>
 
 #include <optional>
 #include <string>
@@ -25,6 +26,21 @@ std::string to_json(capnp::DynamicStruct::Reader value,
 /// `bytes_max`. JSON can be 48 times as large as the struct.
 std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
                                            std::size_t bytes_max);
+/// Encodes one of the framework's own documents, such as the status or an error. Unlike to_json(),
+/// writes each Text as a string, with U+FFFD for invalid UTF-8, and writes NaN as null, which
+/// stands for a figure that is not known.
+std::string to_json_document(capnp::DynamicStruct::Reader value);
+
+/// Returns the to_json_document() of the struct that `fill(Document::Builder)` writes. All JSON
+/// responses that do not come from an application are made this way, so a schema defines each one.
+template <class Document, class Fill>
+std::string make_json(Fill&& fill) {
+  capnp::MallocMessageBuilder arena{64};
+  auto document = arena.initRoot<Document>();
+  fill(document);
+  return to_json_document(document.asReader());
+}
+
 /// Encodes `text` as a quoted JSON string. Replaces each byte that is not valid UTF-8 by U+FFFD.
 std::string to_json(std::string_view text);
 

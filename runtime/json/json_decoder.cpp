@@ -134,7 +134,8 @@ class json_decoder {
     for (auto at = position + 1; at < document_[position].end; at = document_.after(at + 1)) {
       const auto name = document_.string(at);
       const auto field = find_field(schema, name);
-      if (!field && unknown_ == unknown_fields::skip) continue;
+      if (unknown_ == unknown_fields::skip && (!field || json_format::is_embedded(*field)))
+        continue;
       if (!field) return unknown_field(schema, name);
       if (!assign_once(*field, siblings_begin)) return false;
       if (!read_value(at + 1, field->getType(), out, *field))
@@ -247,7 +248,9 @@ class json_decoder {
         0x1.ffffffp127;  // The least number that rounds to infinity.
     std::optional<double> number;
     if (document_[position].type == kind::number) number = document_[position].number;
-    if (document_[position].type == kind::string)  // For "NaN", "Infinity" and "-Infinity".
+    if (document_[position].type == kind::null && unknown_ == unknown_fields::skip)
+      number = std::numeric_limits<double>::quiet_NaN();  // See to_json_document().
+    if (document_[position].type == kind::string)         // For "NaN", "Infinity" and "-Infinity".
       number = parse_number<double>(document_.string(position));
     if (number && type.isFloat32() && std::isfinite(*number) &&
         std::abs(*number) >= float32_overflow)

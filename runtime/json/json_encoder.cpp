@@ -49,8 +49,8 @@ void append_string(std::string_view text, std::string& out, std::size_t bytes_ma
 
 class json_encoder {
  public:
-  json_encoder(capnp::HasMode written, std::size_t bytes_max)
-      : written_(written), bytes_max_(bytes_max) {}
+  json_encoder(capnp::HasMode written, std::size_t bytes_max, bool is_document = false)
+      : written_(written), bytes_max_(bytes_max), is_document_(is_document) {}
 
   std::string encode(capnp::DynamicStruct::Reader value) && {
     write_struct(value, 1);
@@ -92,6 +92,8 @@ class json_encoder {
     // The defaults of a null struct would never end if the struct is a member of its own union.
     if (each.getType().isStruct() && !is_shown(parent, each))
       out_ += "null";
+    else if (is_document_ && json_format::is_embedded(each))
+      out_ += parent.get(each).as<capnp::Text>().cStr();
     else
       write_value(parent.get(each), json_format::encoding_of(each), depth);
     if (written_ == capnp::HasMode::NON_DEFAULT && each.getProto().isGroup() &&
@@ -109,7 +111,7 @@ class json_encoder {
       case type::INT: return write_integer(value.as<std::int64_t>());
       case type::UINT: return write_integer(value.as<std::uint64_t>());
       case type::FLOAT: return write_float(value.as<double>());
-      case type::TEXT: return write_bytes(value.as<capnp::Text>().asBytes(), data_encoding::plain);
+      case type::TEXT: return write_text(value.as<capnp::Text>());
       case type::DATA: return write_bytes(value.as<capnp::Data>(), encoding);
       case type::ENUM: return write_enum(value.as<capnp::DynamicEnum>());
       case type::LIST: return write_list(value.as<capnp::DynamicList>(), depth + 1);
@@ -131,8 +133,15 @@ class json_encoder {
   void write_float(double value) {
     if (std::isfinite(value))
       fmt::format_to(std::back_inserter(out_), "{}", value);
+    else if (is_document_)
+      out_ += "null";
     else
       append_string(std::isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity", out_);
+  }
+
+  void write_text(capnp::Text::Reader text) {
+    if (is_document_) return append_string({text.begin(), text.size()}, out_);
+    write_bytes(text.asBytes(), data_encoding::plain);
   }
 
   void write_bytes(kj::ArrayPtr<const kj::byte> bytes, data_encoding encoding) {
@@ -172,6 +181,7 @@ class json_encoder {
 
   capnp::HasMode written_;
   std::size_t bytes_max_;
+  bool is_document_;  ///< See to_json_document().
   std::string out_;
 };
 
@@ -186,6 +196,10 @@ std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
   return json_encoder{capnp::HasMode::NON_NULL, bytes_max}.encode(value);
 } catch (const json_too_large&) {
   return std::nullopt;
+}
+
+std::string to_json_document(capnp::DynamicStruct::Reader value) {
+  return json_encoder{capnp::HasMode::NON_NULL, SIZE_MAX, true}.encode(value);
 }
 
 std::string to_json(std::string_view text) {

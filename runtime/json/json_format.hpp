@@ -40,6 +40,13 @@ inline data_encoding encoding_of(unsigned /*index*/) {
   return data_encoding::plain;
 }
 
+/// Returns true for a field with the annotation `embedded` of messages/http.capnp.
+inline bool is_embedded(const capnp::StructSchema::Field& field) {
+  for (const auto annotation : field.getProto().getAnnotations())
+    if (annotation.getId() == 0xd41f7b62c90a85e3) return true;
+  return false;
+}
+
 inline bool is_union_member(const capnp::StructSchema::Field& field) {
   return field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
 }

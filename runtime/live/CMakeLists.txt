@@ -5,4 +5,4 @@ file(GLOB_RECURSE live_sources CONFIGURE_DEPENDS *.cpp ${PROJECT_SOURCE_DIR}/run
 list(FILTER live_sources EXCLUDE REGEX "/runtime/net/client/")
 understudy_library(live SOURCES ${live_sources}
                    LINK understudy::runtime CAF::io
-                   LINK_PRIVATE fmt::fmt PkgConfig::NLROUTE CapnProto::kj-http OpenSSL::SSL)
+                   LINK_PRIVATE understudy::json fmt::fmt PkgConfig::NLROUTE CapnProto::kj-http OpenSSL::SSL)

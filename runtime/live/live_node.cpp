@@ -1,5 +1,6 @@
 #include "runtime/live/live_node.hpp"
 
+#include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
@@ -30,7 +31,7 @@ namespace {
 
 std::vector<peer> nodes_of(const cluster_config& cluster) {
   std::vector<peer> nodes;
-  for (const auto& each : cluster.nodes) nodes.push_back({node_id_of(each.name), each.name});
+  for (const auto& each : cluster.nodes) nodes.push_back(configured_peer(each));
   std::ranges::sort(nodes, {}, &peer::name);
   return nodes;
 }
@@ -184,8 +185,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->incarnation = context->ports.random->next() | 1;
   context->views->publish({.nodes = nodes_of(cluster)});
   // The first Hello must already follow the stored view. The program reports a damaged file.
-  if (auto stored = load_view(**disk); stored && cluster.has_metadata_group)
-    context->views->publish(std::move(*stored));
+  if (auto stored = load_view(**disk); stored) context->views->publish(std::move(*stored));
   context->timing = cluster.timing;
   context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);

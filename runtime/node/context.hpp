@@ -14,6 +14,7 @@
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/handler_error_log.hpp"
 #include "runtime/node/inspection.hpp"
+#include "runtime/node/leader_table.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
 
@@ -56,6 +57,8 @@ struct node_context {
   std::shared_ptr<understudy::metrics> metrics;
   /// Maps the destination keys of incoming frames (serialized messages) to this node's actors.
   std::shared_ptr<understudy::actor_registry> registry;
+  /// The leader of each partition, as far as this node knows.
+  std::shared_ptr<leader_table> leaders = std::make_shared<leader_table>();
   /// This node's estimates of the other nodes' wall clocks.
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
   /// Lets the simulator check the invariants of running replicas. Null in a live node.

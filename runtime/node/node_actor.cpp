@@ -44,6 +44,43 @@ void node_actor::set_stop_handler(std::function<void()> f) {
 void node_actor::on_exit() {
   table_ = previous_table_ = {};
   fallback_ = {};
+  // An actor with pending requests is still registered, so handle() is safe to call.
+  for (const auto& each : std::exchange(requests_, {}))
+    node_->registry->remove(each.first, handle());
+}
+
+/// The keys start at a random number, so that no reply to an earlier actor matches.
+actor_key node_actor::next_reply_key() {
+  if (last_reply_key_.is_none()) last_reply_key_ = {node_->ports.random->next() / 2};
+  return last_reply_key_ = last_reply_key_.next();
+}
+
+void node_actor::send_request(node_id to, const frame& request, duration timeout,
+                              pending_ask pending) {
+  const auto reply_key = request.head().from.actor;
+  requests_.emplace(reply_key, std::move(pending));
+  node_->registry->add(reply_key, handle());
+  if (const auto error = node_->send(to, request); error != errc::none)
+    return defer([this, reply_key, error] {
+      finish_request(reply_key, failure{error, "the request could not be sent"});
+    });
+  after(timeout, [this, reply_key] {
+    if (requests_.contains(reply_key))
+      finish_request(reply_key, failure{errc::timed_out, "no reply has arrived in time"});
+  });
+}
+
+void node_actor::finish_request(actor_key reply_key, const result<frame>& outcome) {
+  const auto finished = requests_.extract(reply_key);
+  if (finished.empty()) return;
+  node_->registry->remove(reply_key, handle());
+  try {
+    finished.mapped().on_reply(outcome);
+  } catch (const kj::Exception&) {
+    if (!outcome) throw;
+    report_dropped(*node_, *outcome, "malformed");
+    finished.mapped().on_reply(failure{errc::corrupted, "the reply is malformed"});
+  }
 }
 
 void node_actor::register_as(actor_key key) {
@@ -77,6 +114,9 @@ caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
 }
 
 void node_actor::receive(const frame& f) {
+  if (const auto asked = requests_.find(f.head().to); asked != requests_.end())
+    return asked->second.reply_type == f.type() ? finish_request(asked->first, f)
+                                                : report_dropped(*node_, f, "unknown_type");
   switch (table_.dispatch(f)) {
     case dispatch_result::handled: return;
     case dispatch_result::unknown_type:

@@ -50,9 +50,12 @@ caf::actor node::root() const {
   return incarnation_ ? incarnation_->root : caf::actor{};
 }
 
-const std::vector<const inspectable*>& node::replicas() const {
-  static const std::vector<const inspectable*> none;
-  return incarnation_ ? incarnation_->context->inspector->replicas() : none;
+std::vector<const inspectable*> node::replicas() const {
+  if (!incarnation_) return {};
+  auto found = incarnation_->context->inspector->replicas();
+  std::erase_if(found,
+                [](const auto* each) { return each->view().service == metadata_group_name; });
+  return found;
 }
 
 std::shared_ptr<incarnation> node::make_incarnation() {

@@ -114,7 +114,8 @@ class node {
   /// Returns the replicas on this node that have registered for invariant checks and inspection by
   /// tests. Returns an empty list if the node is down.
   /// @internal
-  const std::vector<const inspectable*>& replicas() const;
+  /// Omits the replica of the metadata group.
+  std::vector<const inspectable*> replicas() const;
   /// Spawns an additional actor, such as a test client, on the running node. The actor is killed
   /// when the incarnation ends.
   caf::actor spawn(const std::function<caf::actor(caf::actor_system&, const node_ptr&)>& factory);

@@ -224,7 +224,7 @@ void world::run_checks() {
 
 void world::check_replicas(node& target) {
   try {
-    for (const auto* replica : target.replicas()) {
+    for (const auto* replica : target.context()->inspector->replicas()) {
       replica->check_invariants();
       if (target.foreign()) continue;
       for (const auto& check : hooks_.replica_checks)

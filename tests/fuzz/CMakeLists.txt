@@ -112,7 +112,9 @@ fuzz_target(json
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
             PRODUCT runtime/net/http/request_filter.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
-            LIBRARIES -lkj-http -lkj-async -lkj -lfmt)
+                    runtime/json/json_encoder.cpp
+            SCHEMAS messages/http
+            LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
             SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_runtime ${LDNS_LIBRARY}
             PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp

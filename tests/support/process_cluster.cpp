@@ -69,14 +69,6 @@ void process_cluster::run_certs_command(const std::string& node, const std::stri
   if (ran.code != 0) throw std::runtime_error{ran.output};
 }
 
-void process_cluster::add_node(const std::string& node) {
-  const auto free = free_ports(3);
-  nodes_.push_back(node);
-  ports_[node] = {free[0], free[1], free[2]};
-  write_config(own_files_[node] = directory_ + "/with-" + node + ".toml", service_);
-  if (tls_) run_certs_command(node, "node " + node);
-}
-
 void process_cluster::join(const std::string& node, const std::string& seed,
                            std::vector<std::string> options) {
   if (!ports_.contains(node)) {

@@ -38,8 +38,6 @@ class process_cluster {
   /// Makes the nodes use TLS, with an authority in DIRECTORY/certs. Call before starting a node.
   void enable_tls();
 
-  /// Adds a node without starting it. Only the new node's own configuration file lists the node.
-  void add_node(const std::string& node);
   /// Starts `node` with `run --join` through the node `seed`, without a configuration file.
   /// `options` are further arguments. A new node gets free ports. Later calls of start() repeat the
   /// command.

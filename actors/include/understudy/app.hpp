@@ -58,8 +58,8 @@ struct app {
   /// function reports invalid input by throwing `config_error`. See
   /// `<understudy/config_reader.hpp>`.
   std::function<void(const toml_reader&, const cluster_config&)> read_config = {};
-  /// Adds the program's own fields to the status of a node. The function runs on HTTP threads and
-  /// must be thread-safe.
+  /// Adds the program's own fields to the status of a node. The function runs outside the event
+  /// loop, and must be thread-safe.
   std::function<void(const node_context&, message::NodeStatus::Builder)> add_status = {};
   /// Observes the committed changes of the replicas on each node. See
   /// `<understudy/commit_hook.hpp>`.

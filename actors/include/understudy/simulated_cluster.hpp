@@ -48,13 +48,8 @@ namespace understudy {
 
 /// The size, replication settings and faults of a simulated cluster.
 struct cluster_options {
-  /// The number of initial nodes, named "a" to "z" and then "za" to "zz". At most 52, including
-  /// the spares.
+  /// The number of initial nodes, named "a" to "z" and then "za" to "zz". At most 52.
   std::size_t nodes = 3;
-  /// The number of additional nodes that simulated_cluster::start_spares() starts. Their names
-  /// follow the names of the initial nodes. Spares are not initial members of any group, but can be
-  /// added to a group.
-  std::size_t spares = 0;
   /// The random seed. The same options always produce the same run.
   std::uint64_t seed = 1;
   /// The heartbeat intervals and timeouts of the nodes.
@@ -93,18 +88,11 @@ struct cluster_options {
   /// Changes the configuration of the nodes, for example to add a service_config for a further
   /// service. Without such an entry, a further service has one leader-follower partition.
   std::function<void(cluster_config&)> configure = {};
-  /// If true, the nodes run the metadata group, as real nodes do. Nodes can then join and leave
-  /// (see simulated_cluster::join()), and replicas move. Otherwise the set of nodes is fixed.
-  bool elastic = false;
 };
 
 /// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from
 /// the seed.
 fault_plan fault_plan_of(const cluster_options& options);
-
-/// Returns the names of the witnesses, which are the last `options.witnesses` initial nodes.
-/// @throws std::invalid_argument unless fewer than half of the nodes are witnesses.
-std::vector<std::string> witnesses_of(const cluster_options& options);
 
 /// Returns a configuration for `make_program()` in a simulation. The configuration has the
 /// production defaults except for much smaller logs, because simulated nodes restart often and all
@@ -115,13 +103,12 @@ cluster_config simulated_config(const std::string& service = {},
 
 class elastic_operator;
 
-/// The part of a simulated_cluster that adds and removes nodes. All functions throw
-/// std::logic_error unless cluster_options::elastic is set.
+/// The part of a simulated_cluster that adds and removes nodes.
 class simulated_membership {
  public:
   /// Starts the new node `name` in `zone`, and adds the node to the cluster as `run --join` does.
-  /// The join proceeds as time passes.
-  void join(const std::string& name, const std::string& zone = {});
+  /// The join proceeds as time passes. With `as_witness`, the node stores no records.
+  void join(const std::string& name, const std::string& zone = {}, bool as_witness = false);
   /// Asks the controller to give the node `name` the membership `next`, as `nodes drain`, `nodes
   /// undrain` and `nodes remove` do. Repeats the request as time passes, until it is accepted.
   void set_membership(const std::string& name, node_membership next);
@@ -133,11 +120,8 @@ class simulated_membership {
   [[nodiscard]] bool wait_for_moves(duration limit = std::chrono::seconds{60});
 
  protected:
-  /// @internal Null unless the cluster is elastic.
+  /// @internal Sends the commands, and checks the nodes' views.
   std::shared_ptr<elastic_operator> operator_;
-
- private:
-  elastic_operator& cluster_operator() const;
 };
 
 /// A simulated cluster with clients, fault injection and invariant checks.
@@ -170,10 +154,8 @@ class simulated_cluster : public simulated_membership {
   sim::sim_network& network() { return sim_.network(); }
   /// Returns the node `name`, which a test can crash, pause or restart.
   sim::node& node(std::string_view name) { return sim_.node(name); }
-  /// Returns the names of all nodes, including the spares that have been started.
+  /// Returns the names of all nodes, including the nodes that have joined or left.
   const std::vector<std::string>& nodes() const { return sim_.nodes(); }
-  /// Adds and starts the spare nodes (see cluster_options::spares). A second call does nothing.
-  void start_spares();
   /// Returns a client of the first service on `node`. Each `client_index` selects a separate
   /// client. The client is created on first use and lives as long as the cluster.
   simulated_client& client_at(std::string_view node, unsigned client_index = 0);
@@ -256,8 +238,8 @@ class simulated_cluster : public simulated_membership {
   /// Tests liveness: heals all faults, restarts all nodes, and waits for the cluster to converge.
   /// Within `limit`, each partition must have a leader, and at some moment its replicas must agree
   /// and hold every entry that was ever committed. At some moment, all messages between entities
-  /// must be delivered and all effects finished. Pending timers do not count. In an elastic
-  /// cluster, all moves must end first.
+  /// must be delivered and all effects finished. Pending timers do not count. All moves must
+  /// end first.
   /// @throws simulation_failure if the cluster does not converge within `limit`.
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
@@ -271,6 +253,7 @@ class simulated_cluster : public simulated_membership {
   std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
   bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
+  bool has_metadata_group() const;
   bool may_lose_disk(const std::string& name) const;
   bool may_lose_replica(const std::string& name, const std::string& service,
                         const partition_id& partition) const;
@@ -286,13 +269,10 @@ class simulated_cluster : public simulated_membership {
   std::optional<std::set<std::string, std::less<>>> service_names_;
   partitioning partitions_;
   std::vector<std::string> groups_;  ///< The group names, by partition index.
-  std::vector<std::string> spares_;
-  node_program spare_program_;  ///< The program that the spare nodes run.
   std::shared_ptr<std::string> final_timeline_;
   cluster_invariants invariants_;
   mutable simulation sim_;
   fault_plan plan_;
-  std::vector<std::string> witnesses_;
   replication_pattern replication_;
   std::map<std::string, unsigned> priorities_;
   /// The simulated clients. The key is the node name, the client index on that node, and the name

@@ -165,19 +165,17 @@ void leadership_transfer::restart_disk_stall_timeout() {
   disk_advanced_at_ = self_->now();
 }
 
-void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
-                         const sender& to) {
+void send_transfer_reply(role_base* self, const std::string& reason, const sender& to) {
   (void)self->send_frame<message::TransferReply>(to.reply_address(), self->epoch(),
                                                  [&](message::TransferReply::Builder reply) {
-                                                   reply.setNonce(nonce);
                                                    reply.setStarted(reason.empty());
                                                    reply.setReason(reason);
                                                  });
 }
 
 typed_handler transfer_rejection_handler(role_base* self) {
-  return on<message::TransferRequest>([self](auto request, const sender& from) {
-    send_transfer_reply(self, request.getNonce(), self->node().name + " is not the leader", from);
+  return on<message::TransferRequest>([self](auto, const sender& from) {
+    send_transfer_reply(self, self->node().name + " is not the leader", from);
   });
 }
 

@@ -24,8 +24,7 @@ namespace understudy::raft {
 
 /// Replies to a request for a leadership transfer. `reason` explains why the request was rejected,
 /// and is empty if the leadership transfer has started.
-void send_transfer_reply(role_base* self, std::uint64_t nonce, const std::string& reason,
-                         const sender& to);
+void send_transfer_reply(role_base* self, const std::string& reason, const sender& to);
 /// Returns the handler with which all roles except the leader reject a TransferRequest.
 typed_handler transfer_rejection_handler(role_base* self);
 

@@ -8,8 +8,6 @@
 
 #include <algorithm>
 
-#include "messages/members.capnp.h"
-
 namespace understudy::raft {
 
 namespace {
@@ -74,7 +72,7 @@ void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
 }
 
 /// Starts the replica as recovering, in a group that exists without this data directory.
-void join_existing_group(bootstrap_actor* self, bool may_be_new) {
+void join_existing_group(bootstrap_actor* self) {
   const auto assigned = self->group().assignment_or_all_nodes();
   const auto& node = self->node();
   if (assigned.since(node.id) == 1 ||
@@ -83,8 +81,7 @@ void join_existing_group(bootstrap_actor* self, bool may_be_new) {
     node.ports.log->write(self->group().node_event_severity(),
                           node.name +
                               " has an empty data directory although the group exists: it does "
-                              "not vote until it has caught up" +
-                              (may_be_new ? ". If it is new, add it with `members add`" : ""));
+                              "not vote until it has caught up");
   }
   finish_bootstrap(self, recovery_kind::recovering, {});
 }
@@ -94,13 +91,13 @@ void try_decide(bootstrap_actor* self) {
   if (s.decided || self->is_ending()) return;
   const auto& recovery = self->store().recovery;
   const auto initial = rules::initial_replicas(self->group().assignment_or_all_nodes());
-  if (std::ranges::count(initial, self->node().id) == 0) return join_existing_group(self, false);
+  if (std::ranges::count(initial, self->node().id) == 0) return join_existing_group(self);
   const auto peer_states = assigned_peer_states(self, initial);
   std::vector<initial_member> initial_members;
   switch (rules::decide_bootstrap(self->node().id, recovery, peer_states,
                                   assigned_nodes(self).size())) {
     case rules::bootstrap_decision::wait: return;
-    case rules::bootstrap_decision::recover: return join_existing_group(self, true);
+    case rules::bootstrap_decision::recover: return join_existing_group(self);
     case rules::bootstrap_decision::bootstrap:
       if (self->group().existing) return;
       report_bootstrap(self);
@@ -122,9 +119,7 @@ void warn_still_waiting(bootstrap_actor* self) {
   self->node().ports.log->write(
       self->group().node_event_severity(),
       self->node().name + ": " + self->state.wait_reason +
-          (all_responded ? ""
-                         : ". If the cluster exists, start this node with `run --join`, or add it "
-                           "with `members add`"));
+          (all_responded ? "" : ". If the cluster exists, start this node with `run --join`"));
 }
 
 void poll_members(bootstrap_actor* self) {

@@ -10,23 +10,9 @@
 
 #include <algorithm>
 
-#include "messages/members.capnp.h"
-
 namespace understudy::raft {
 
 namespace {
-
-message::ConfChangeReply::Outcome outcome_of_verdict(conf_change_verdict verdict) {
-  using outcome = message::ConfChangeReply::Outcome;
-  switch (verdict) {
-    case conf_change_verdict::propose:
-    case conf_change_verdict::already_applied: return outcome::DONE;
-    case conf_change_verdict::rejected: return outcome::REJECTED;
-    case conf_change_verdict::retry_later:
-    case conf_change_verdict::transfer_leadership: return outcome::RETRY_LATER;
-  }
-  return outcome::RETRY_LATER;
-}
 
 conf_change_context make_conf_change_context(leader_actor* self,
                                              const conf_change_request& request) {
@@ -36,10 +22,6 @@ conf_change_context make_conf_change_context(leader_actor* self,
   context.commit = self->store().commit;
   context.own_epoch_committed = context.commit >= s.epoch_start_index;
   context.lag_max = self->group().acknowledge.in_sync_lag;
-  const auto target = node_id_of(request.change->name);
-  context.knows_address = !request.change->address.empty() || self->node().has_node(target);
-  const auto view = self->node().view();
-  if (const auto* known = view->find(target)) context.configured_address = known->address;
   for (const auto& [node, priority] : self->group().priorities())
     if (priority == 0) context.zero_priority_nodes.push_back(node);
   const duration timeout = 2 * self->node().timing.election_timeout_min;
@@ -61,32 +43,6 @@ void mark_verdict_coverage(conf_change_verdict verdict, conf_change_action actio
                                                         : coverage_point::member_removed);
 }
 
-conf_change_request read_conf_change(const frame& msg, const sender& from) {
-  opened_frame opened{msg};
-  const auto body = opened.body<message::ConfChangeRequest>();
-  conf_change_request parsed{{}, body.getNonce(), from.reply_address(), 0, {}};
-  conf_change_spec change{conf_change_action::add, body.getNode(), body.getAddress(),
-                          body.getWitness()};
-  if (body.getAction() == message::ConfChangeAction::PROMOTE)
-    change.action = conf_change_action::promote;
-  if (body.getAction() == message::ConfChangeAction::REMOVE)
-    change.action = conf_change_action::remove;
-  if (body.getAction() <= message::ConfChangeAction::REMOVE) parsed.change = std::move(change);
-  return parsed;
-}
-
-frame make_conf_change_reply(leader_actor* self, const conf_change_request& request,
-                             const conf_change_decision& decision) {
-  return make_frame<message::ConfChangeReply>(
-      {0, {self->node().id, self->group().replica}, request.from->actor, self->epoch()},
-      [&](message::ConfChangeReply::Builder reply) {
-        reply.setNonce(request.nonce);
-        reply.setOutcome(outcome_of_verdict(decision.verdict));
-        reply.setText(decision.text);
-      },
-      32);
-}
-
 /// Returns true if the membership change alters the number of voters and the voters have not yet
 /// confirmed that they are alive. Recent contact is not enough: a voter may have lost its disk
 /// since then. Without an available majority of the new voters, the group might never commit again.
@@ -102,16 +58,6 @@ std::uint64_t assignment_version_of(leader_actor* self) {
   return target ? target->version : 0;
 }
 
-/// Returns why an operator must not change the member `name`, or an empty string.
-std::string describe_conflict_with_view(leader_actor* self, const std::string& name) {
-  const auto target = self->group().current_assignment();
-  const auto node = node_id_of(name);
-  if (!target || !(rules::is_joining(*target, node) || rules::is_retiring(*target, node)))
-    return {};
-  return "a move of " + self->group().name + " is adding or removing " + name +
-         ": wait until `nodes list` shows that the move has ended";
-}
-
 }  // namespace
 
 conf_changer::conf_changer(leader_actor* self) : self_(self) {
@@ -119,29 +65,16 @@ conf_changer::conf_changer(leader_actor* self) : self_(self) {
   if (index <= self->store().commit) reported_index_ = index;
 }
 
-void conf_changer::handle_request(const frame& msg, const sender& from) {
-  (void)process(read_conf_change(msg, from));
-}
-
-std::string conf_changer::propose_for_move(conf_change_spec change) {
-  const auto decision =
-      process({std::move(change), 0, std::nullopt, 0, {}, assignment_version_of(self_)});
+std::string conf_changer::propose(conf_change_spec change) {
+  const auto decision = process({std::move(change), assignment_version_of(self_)});
   return decision.verdict == conf_change_verdict::propose ? "changing the members" : decision.text;
 }
 
 /// Decides whether the leader can propose the requested membership change. If `request.round` is
 /// set, only followers that have acknowledged the heartbeat with that number count as reachable.
 conf_change_decision conf_changer::evaluate(const conf_change_request& request) const {
-  if (!request.change)
-    return {conf_change_verdict::rejected,
-            "the leader runs an older version that does not support this change: upgrade the "
-            "leader first",
-            {}};
-  if (!request.from && request.assignment_version != assignment_version_of(self_))
+  if (request.assignment_version != assignment_version_of(self_))
     return {conf_change_verdict::rejected, "the assignment has changed", {}};
-  if (request.from)
-    if (auto conflict = describe_conflict_with_view(self_, request.change->name); !conflict.empty())
-      return {conf_change_verdict::rejected, std::move(conflict), {}};
   if (self_->state.transfer.is_active())
     return {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
   if (pending_ && request.round == 0)
@@ -149,7 +82,7 @@ conf_change_decision conf_changer::evaluate(const conf_change_request& request) 
   if (self_->log().is_full())
     return {
         conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
-  return rules::check_conf_change(self_->configuration(), *request.change,
+  return rules::check_conf_change(self_->configuration(), request.change,
                                   make_conf_change_context(self_, request));
 }
 
@@ -163,7 +96,7 @@ conf_change_decision conf_changer::process(conf_change_request request) {
     replicator::broadcast_heartbeat(self_);
     return decision;
   }
-  if (request.change) mark_verdict_coverage(decision.verdict, request.change->action);
+  mark_verdict_coverage(decision.verdict, request.change.action);
   if (decision.verdict == conf_change_verdict::propose) {
     s.pipeline.propose_batch();
     entry_content content;
@@ -172,35 +105,21 @@ conf_change_decision conf_changer::process(conf_change_request request) {
         std::max(self_->configuration().assignment_version(), assignment_version_of(self_));
     s.pipeline.propose(std::move(content));
   }
-  if (request.from) reply(request, decision);
   return decision;
-}
-
-void conf_changer::reply(const conf_change_request& request, const conf_change_decision& decision) {
-  auto& s = self_->state;
-  const auto reply_frame = make_conf_change_reply(self_, request, decision);
-  if (outcome_of_verdict(decision.verdict) == message::ConfChangeReply::Outcome::DONE) {
-    const auto index = std::max(self_->configuration().index(), s.epoch_start_index);
-    return s.pipeline.enqueue_reply(
-        {index, 0, *request.from, {reply_frame}, acknowledgement::quorum});
-  }
-  (void)self_->node().send(request.from->node, reply_frame);
-  if (decision.verdict == conf_change_verdict::transfer_leadership) s.transfer.start_to_any();
 }
 
 void conf_changer::resume() {
   if (!pending_) return;
-  const auto target = node_id_of(pending_->change->name);
+  const auto target = node_id_of(pending_->change.name);
   const auto has_confirmed = [&](const tracked_follower& f) {
     const bool remains_voter =
-        f.node == target ? pending_->change->action == conf_change_action::promote : f.is_voter();
+        f.node == target ? pending_->change.action == conf_change_action::promote : f.is_voter();
     return !remains_voter || f.contact.round() >= pending_->round;
   };
   // A move continues as soon as a majority of the new voters has confirmed, and does not wait for a
   // voter that is down. While one of three voters is being replaced, the group has four voters and
   // needs three of them, so that phase should be short.
-  const bool is_possible =
-      !pending_->from && evaluate(*pending_).verdict == conf_change_verdict::propose;
+  const bool is_possible = evaluate(*pending_).verdict == conf_change_verdict::propose;
   if (is_possible || std::ranges::all_of(self_->state.followers, has_confirmed) ||
       self_->now() >= pending_->deadline)
     (void)process(*std::exchange(pending_, std::nullopt));
@@ -232,7 +151,6 @@ void conf_changer::apply_configuration() {
     if (!f.is_voter() || f.witness) f.sync.exclude();
   }
   in_sync::update_gauge(self_);
-  self_->publish_member_addresses();
 }
 
 void conf_changer::on_commit() {

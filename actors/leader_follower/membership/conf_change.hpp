@@ -1,5 +1,5 @@
 #pragma once
-/// The leader's side of Raft membership changes. This module evaluates change requests and keeps
+/// The leader's side of Raft membership changes. This module proposes the steps of moves, and keeps
 /// the leader's list of followers consistent with the current membership. It also reports committed
 /// changes in the diagnostic log. The rules for membership changes are in configuration.hpp.
 ///
@@ -7,44 +7,33 @@
 /// follower until it has sent a commit index that covers the removal, or the follower is
 /// unreachable.
 ///
-/// Receives: ConfChangeRequest. Sends: ConfChangeReply.
 /// Source: Raft thesis (Ongaro 2014), 4.1 and 4.2.
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/roles.hpp"
-#include "messages/handlers.hpp"
 
 #include <optional>
 
 namespace understudy::raft {
 
-/// A decoded request for a membership change.
+/// One step of a move.
 struct conf_change_request {
-  /// The requested membership change, or nullopt if this software version does not support the
-  /// requested action.
-  std::optional<conf_change_spec> change;
-  std::uint64_t nonce = 0;
-  /// The operator's client, or nullopt if the change is a step of a move.
-  std::optional<address> from;
+  conf_change_spec change;
+  std::uint64_t assignment_version = 0;  ///< The version of the assignment that the step follows.
   /// The number of the heartbeat broadcast that the voters must acknowledge before the membership
   /// change is proposed, or 0 if the leader has not asked for this proof of liveness.
   std::uint64_t round = 0;
   /// When the leader stops waiting for the voters to acknowledge heartbeat number `round`.
-  time_point deadline;
-  std::uint64_t assignment_version = 0;  ///< For a step of a move: the version that is followed.
+  time_point deadline = {};
 };
 
 class conf_changer {
  public:
   explicit conf_changer(leader_actor* self);
 
-  /// Evaluates a ConfChangeRequest frame and proposes the change if allowed. If the change is
-  /// already in effect, the reply still waits until the configuration is committed and the
-  /// leadership is confirmed.
-  void handle_request(const frame& msg, const sender& from);
   /// Proposes `change`, the next step of the move in progress, if the change is possible now.
   /// Returns what the move waits for.
-  std::string propose_for_move(conf_change_spec change);
+  std::string propose(conf_change_spec change);
   /// Continues a change that waits for a proof of liveness, once enough voters of the new
   /// configuration have acknowledged the awaited heartbeat or the request's deadline has passed.
   void resume();
@@ -64,7 +53,6 @@ class conf_changer {
 
  private:
   conf_change_decision process(conf_change_request request);
-  void reply(const conf_change_request& request, const conf_change_decision& decision);
   conf_change_decision evaluate(const conf_change_request& request) const;
 
   leader_actor* self_;

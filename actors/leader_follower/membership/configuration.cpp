@@ -92,7 +92,7 @@ void group_configuration::save(std::string& to) const {
     put_u64(to, member.node.value);
     put_u32(to, static_cast<std::uint32_t>(member.kind));
     put_text(to, member.name);
-    put_text(to, member.address);
+    put_text(to, {});  // Reserved.
   }
   if (assignment_version_ != 0) put_u64(to, assignment_version_);
 }
@@ -112,7 +112,8 @@ bool group_configuration::load(std::string_view from) {
     if (!kind) return false;
     member.kind = *kind;
     from.remove_prefix(12);
-    if (!consume_text(from, member.name) || !consume_text(from, member.address)) return false;
+    if (std::string reserved; !consume_text(from, member.name) || !consume_text(from, reserved))
+      return false;
     members.push_back(std::move(member));
   }
   const bool has_version = from.size() == 8;
@@ -218,8 +219,8 @@ std::string promotion_blocker(const conf_change_spec& change, const conf_change_
   if (it->recovering)
     return change.name + " has not caught up yet: it is still being sent the records";
   if (it->lag > context.lag_max)
-    return change.name + " lags " + millis_text(it->lag) + "; promote it once that is at most " +
-           millis_text(context.lag_max);
+    return change.name + " lags " + millis_text(it->lag) +
+           "; it is promoted once that is at most " + millis_text(context.lag_max);
   return {};
 }
 
@@ -247,42 +248,20 @@ bool every_majority_has_records(const group_configuration& proposed) {
 
 conf_change_decision reject_too_many_witnesses(const group_configuration& proposed) {
   return reject("too many witnesses: in the configuration " + to_string(proposed) +
-                ", a majority could consist of witnesses, which store no records. First add and "
-                "promote a node that stores records, or remove a witness");
+                ", a majority could consist of witnesses, which store no records. Join a node "
+                "that stores records, or remove a witness");
 }
 
-conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change,
-                               const conf_change_context& context) {
-  if (change.name.empty() || change.name.size() > member_text_max ||
-      change.address.size() > member_text_max)
-    return reject("a node name must have 1 to " + std::to_string(member_text_max) + " characters");
-  const auto node = node_id_of(change.name);
-  if (const auto* member = current.find(node)) {
-    const auto& known_address =
-        context.configured_address.empty() ? member->address : context.configured_address;
-    if (!change.address.empty() && !known_address.empty() && change.address != known_address)
-      return reject(change.name + " is a member with the address " + known_address +
-                    "; to change the address, remove the member first");
-    if (change.witness == stores_records(*member))
-      return reject(
-          change.name + " is a " + std::string{name_of(member->kind)} +
-          ": to change its kind, remove the member, empty its data directory, and add it again");
-    return {conf_change_verdict::already_applied,
-            change.name + " is a " + std::string{name_of(member->kind)},
-            {}};
-  }
+conf_change_decision check_add(const group_configuration& current, const conf_change_spec& change) {
+  if (current.find(node_id_of(change.name)) != nullptr)
+    return reject(change.name + " is a member already");
   if (current.members().size() >= members_max)
     return reject("the group has " + std::to_string(members_max) +
                   " members: no more can be added");
-  if (!context.knows_address)
-    return reject("the leader does not know the address of " + change.name +
-                  ": give its address (--address HOST:PORT), or list it in the configuration "
-                  "file of every node and restart the nodes one by one");
   auto members = current.members();
   const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
-  members.push_back({node, change.name, change.address, kind});
-  return {conf_change_verdict::propose, change.name + " is a " + std::string{name_of(kind)},
-          std::move(members)};
+  members.push_back({node_id_of(change.name), change.name, kind});
+  return {conf_change_verdict::propose, {}, std::move(members)};
 }
 
 conf_change_decision check_promote(const group_configuration& current,
@@ -290,10 +269,9 @@ conf_change_decision check_promote(const group_configuration& current,
                                    const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
-  if (member == nullptr) return reject(change.name + " is not a member: add it first");
+  if (member == nullptr || is_voting_kind(member->kind))
+    return reject(change.name + " is not a learner");
   const auto kind = stores_records(*member) ? member_kind::voter : member_kind::witness;
-  const auto description = change.name + " is a " + std::string{name_of(kind)};
-  if (member->kind == kind) return {conf_change_verdict::already_applied, description, {}};
   if (auto reason = promotion_blocker(change, context, node); !reason.empty())
     return reject(std::move(reason));
   auto members = current.members();
@@ -305,7 +283,7 @@ conf_change_decision check_promote(const group_configuration& current,
     return reject("promoting " + change.name +
                   " would leave the group without a quorum: no majority of " + to_string(proposed) +
                   " is reachable. Start the other nodes first");
-  return {conf_change_verdict::propose, description, std::move(members)};
+  return {conf_change_verdict::propose, {}, std::move(members)};
 }
 
 conf_change_decision check_remove(const group_configuration& current,
@@ -313,12 +291,7 @@ conf_change_decision check_remove(const group_configuration& current,
                                   const conf_change_context& context) {
   const auto node = node_id_of(change.name);
   const auto* member = current.find(node);
-  // The name is wrong, or the node was removed earlier.
-  if (member == nullptr && !context.knows_address)
-    return reject("there is no member " + change.name +
-                  ", and the leader's configuration file has no such node");
-  if (member == nullptr)
-    return {conf_change_verdict::already_applied, change.name + " is not a member", {}};
+  if (member == nullptr) return reject(change.name + " is not a member");
   auto members = current.members();
   std::erase_if(members, [&](const group_member& each) { return each.node == node; });
   const group_configuration proposed{{}, members};
@@ -330,33 +303,31 @@ conf_change_decision check_remove(const group_configuration& current,
                                       context.zero_priority_nodes.end();
   };
   if (std::ranges::none_of(members, keeps_records))
-    return reject(change.name + " is the last voter: add and promote another node first");
+    return reject(change.name + " is the last voter: join another node first");
   if (can_lead(*member) && std::ranges::none_of(members, can_lead))
     return reject(change.name +
                   " is the last voter that may lead: the others "
                   "have priority = 0 or keep no records");
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
-  if (current.is_voter(node) && !has_live_majority(proposed, context) && node != context.leader)
+  if (current.is_voter(node) && !has_live_majority(proposed, context))
     return reject("removing " + change.name +
                   " would leave the group without a quorum: no majority of " + to_string(proposed) +
                   " is reachable. Start the other nodes first");
   if (node == context.leader)
-    return {conf_change_verdict::transfer_leadership,
-            change.name + " is the leader and must transfer leadership first",
-            {}};
-  return {conf_change_verdict::propose, change.name + " is not a member", std::move(members)};
+    return reject(change.name + " is the leader and must transfer leadership first");
+  return {conf_change_verdict::propose, {}, std::move(members)};
 }
 
 conf_change_decision check_action(const group_configuration& current,
                                   const conf_change_spec& change,
                                   const conf_change_context& context) {
   switch (change.action) {
-    case conf_change_action::add: return check_add(current, change, context);
+    case conf_change_action::add: return check_add(current, change);
     case conf_change_action::promote: return check_promote(current, change, context);
     case conf_change_action::remove: return check_remove(current, change, context);
     case conf_change_action::keep: break;
   }
-  return {conf_change_verdict::propose, "the members stay the same", current.members()};
+  return {conf_change_verdict::propose, {}, current.members()};
 }
 
 }  // namespace
@@ -365,9 +336,7 @@ conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_spec& change,
                                        const conf_change_context& context) {
   auto decision = check_action(current, change, context);
-  if (decision.verdict != conf_change_verdict::propose &&
-      decision.verdict != conf_change_verdict::transfer_leadership)
-    return decision;
+  if (decision.verdict != conf_change_verdict::propose) return decision;
   if (!context.own_epoch_committed && !mutant(bug::conf_change_before_epoch_commit))
     return {conf_change_verdict::retry_later,
             "the leader is new and has not committed anything yet",

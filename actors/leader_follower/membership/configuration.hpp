@@ -41,15 +41,12 @@ std::optional<member_kind> member_kind_of(std::uint32_t number);
 struct group_member {
   node_id node;
   std::string name;
-  /// The address for links between nodes, or empty. An address in the cluster view takes
-  /// precedence.
-  std::string address;
   member_kind kind = member_kind::voter;
   friend bool operator==(const group_member&, const group_member&) = default;
 };
 
 constexpr std::size_t members_max = 256;
-constexpr std::size_t member_text_max = 256;  ///< Maximum bytes in a member's name or address.
+constexpr std::size_t member_text_max = 256;  ///< Maximum bytes in a member's name.
 
 /// An immutable list of group members, effective from one log entry onward.
 class group_configuration {
@@ -129,7 +126,6 @@ enum class conf_change_action : std::uint8_t { add, promote, remove, keep };
 struct conf_change_spec {
   conf_change_action action = conf_change_action::add;
   std::string name;
-  std::string address;
   bool witness = false;  ///< For `add`: the node will become a witness when promoted.
 };
 
@@ -149,24 +145,17 @@ struct conf_change_context {
   std::vector<follower_status> followers;
   /// Nodes that never lead because of election priority 0.
   std::vector<node_id> zero_priority_nodes;
-  /// True if the leader has an address for the node named in the change, which need not be a
-  /// member.
-  bool knows_address = false;
-  /// The address that the leader's cluster view lists for the node named in the change, or empty.
-  std::string configured_address;
 };
 
 enum class conf_change_verdict : std::uint8_t {
-  propose,          ///< The leader should append a configuration entry with `new_members`.
-  already_applied,  ///< The latest configuration, committed or not, already contains the change.
-  retry_later,      ///< The change is not possible yet, and the client may retry.
-  transfer_leadership,  ///< The change removes the leader, so another node must lead first.
+  propose,      ///< The leader should append a configuration entry with `new_members`.
+  retry_later,  ///< The change is not possible yet, and the leader tries again.
   rejected,
 };
 
 struct conf_change_decision {
   conf_change_verdict verdict;
-  std::string text;  ///< Human-readable result or rejection reason.
+  std::string text;  ///< Why the change is not proposed.
   std::vector<group_member> new_members;
 };
 

@@ -11,22 +11,10 @@ namespace {
 
 using move_action = raft_move_step::action;
 
-bool joins_as_witness(const assignment& target, const group_configuration& latest,
-                      const raft_move_context& context, node_id node) {
-  if (target.retiring.empty()) return std::ranges::count(context.configured_witnesses, node) > 0;
-  return std::ranges::any_of(target.retiring,
-                             [&](node_id retiring) { return latest.is_witness(retiring); });
-}
-
 std::optional<raft_move_step> next_addition(const assignment& target,
-                                            const group_configuration& latest,
-                                            const raft_move_context& context) {
+                                            const group_configuration& latest) {
   for (const auto node : target.joining) {
-    if (latest.find(node) == nullptr)
-      return raft_move_step{joins_as_witness(target, latest, context, node)
-                                ? move_action::add_witness_learner
-                                : move_action::add_learner,
-                            node};
+    if (latest.find(node) == nullptr) return raft_move_step{move_action::add_learner, node};
     if (!latest.is_voter(node) && !mutant(bug::replica_removed_before_promotion))
       return raft_move_step{move_action::promote, node};
   }
@@ -49,7 +37,7 @@ raft_move_step next_move_step(const assignment& target, const group_configuratio
   if (target.step != move_step::switching) return {};
   if (target.version < latest.assignment_version() && !mutant(bug::older_assignment_followed))
     return {};
-  if (const auto step = next_addition(target, latest, context)) return *step;
+  if (const auto step = next_addition(target, latest)) return *step;
   if (const auto step = next_removal(target, latest, context.leader)) return *step;
   if (latest.assignment_version() < target.version) return {move_action::record_version};
   if (latest.index() > context.commit && !mutant(bug::move_reported_before_commit))
@@ -71,12 +59,6 @@ std::vector<node_id> initial_replicas(const assignment& target) {
   std::erase_if(nodes,
                 [&](node_id node) { return target.is_bootstrapped || target.since(node) > 1; });
   return nodes;
-}
-
-bool is_removed_by_operator(const assignment& target, const group_configuration& committed,
-                            node_id node) {
-  return target.version >= committed.assignment_version() && target.has_replica(node) &&
-         !is_joining(target, node);
 }
 
 }  // namespace understudy::raft::rules

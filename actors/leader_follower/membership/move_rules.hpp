@@ -35,7 +35,6 @@ struct raft_move_step {
   enum class action : std::uint8_t {
     none,  ///< The assignment has no move, or is older than the configuration.
     add_learner,
-    add_witness_learner,
     promote,
     hand_over,  ///< The leader is the next node to be removed, so another voter must lead.
     remove,
@@ -53,13 +52,11 @@ struct raft_move_step {
 struct raft_move_context {
   node_id leader;
   log_index commit;
-  std::vector<node_id> configured_witnesses = {};  ///< The witnesses of the configuration file.
 };
 
 namespace rules {
 
-/// Returns the next step from the configuration `latest` toward `target`. A node that replaces a
-/// witness becomes a witness. So does a configured witness that replaces no node.
+/// Returns the next step from the configuration `latest` toward `target`.
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context);
 
@@ -76,12 +73,6 @@ bool is_retiring(const assignment& target, node_id node);
 /// are now empty, just as at the first start. If d could bootstrap, d would serve an empty
 /// partition, and hide the loss.
 std::vector<node_id> initial_replicas(const assignment& target);
-
-/// Returns true if an operator has removed `node`, which the committed configuration `committed`
-/// lacks. Returns false if a move has removed the node or adds the node again, and if `target` is
-/// too old to tell.
-bool is_removed_by_operator(const assignment& target, const group_configuration& committed,
-                            node_id node);
 
 }  // namespace rules
 }  // namespace understudy::raft

@@ -54,9 +54,8 @@ std::string describe_unready(leader_actor* self, const assignment& target,
 /// Requests the membership change of `step`. Returns what the move waits for.
 std::string request_change(leader_actor* self, const raft_move_step& step,
                            conf_change_action action) {
-  const bool is_witness = step.what == step_action::add_witness_learner;
   const auto name = step.node.is_none() ? std::string{} : self->name_of(step.node);
-  return self->state.conf_changes.propose_for_move({action, name, {}, is_witness});
+  return self->state.conf_changes.propose({action, name, self->group().is_witness(step.node)});
 }
 
 void promote_if_ready(leader_actor* self, const assignment& target, const raft_move_step& step,
@@ -78,7 +77,7 @@ void advance(leader_actor* self) {
   // its successor.
   if (!self->configuration().is_voter(self->node().id)) return;
   const auto step = rules::next_move_step(*target, self->configuration(),
-                                          {self->node().id, self->store().commit, spec.witnesses});
+                                          {self->node().id, self->store().commit});
   move_report report{.group = spec.service.name(),
                      .partition = spec.partition.index,
                      .assignment_version = target->version,
@@ -86,7 +85,6 @@ void advance(leader_actor* self) {
   switch (step.what) {
     case step_action::none: return;
     case step_action::add_learner:
-    case step_action::add_witness_learner:
       report.percent = 0;
       report.detail = request_change(self, step, conf_change_action::add);
       break;

@@ -83,8 +83,7 @@ result<replica_inventory> take_inventory(const stopped_replica& replica) {
                            .is_consistent = store.log->last_index() >= store.consistent_index};
 }
 
-status make_sole_member(const stopped_replica& replica, const std::string& node,
-                        const std::string& address) {
+status make_sole_member(const stopped_replica& replica, const std::string& node) {
   const auto jobs = std::make_shared<queued_executor>();
   const auto loaded = load_stopped(replica, jobs);
   if (!loaded) return loaded.error();
@@ -94,11 +93,7 @@ status make_sole_member(const stopped_replica& replica, const std::string& node,
   if (!last_entry_ms) return last_entry_ms.error();
 
   entry_content content;
-  // If the log has an address for this node, store the current address. Otherwise a member that
-  // joins later would replay the old configurations, and keep the outdated address.
-  const auto* previous = store.configurations.latest().find(node_id_of(node));
-  const bool has_address = previous != nullptr && !previous->address.empty();
-  content.members = {{node_id_of(node), node, has_address ? address : "", member_kind::voter}};
+  content.members = {{node_id_of(node), node, member_kind::voter}};
   // The clock of this machine may be wrong, and the group's clock would never go back again.
   content.created_ms = *last_entry_ms != 0 ? *last_entry_ms : replica.now_ms;
   content.leader = node_id_of(node);

@@ -50,10 +50,8 @@ struct replica_inventory {
 /// corrupted, newer_format, and disk errors.
 result<replica_inventory> take_inventory(const stopped_replica& replica);
 
-/// Makes `node` the only member of the replica's group. `address` is the current address of the
-/// node, and replaces an address that the group has stored. The change is durable when the function
+/// Makes `node` the only member of the replica's group. The change is durable when the function
 /// succeeds. Safe to repeat, also after a crash. Errors: as take_inventory().
-status make_sole_member(const stopped_replica& replica, const std::string& node,
-                        const std::string& address);
+status make_sole_member(const stopped_replica& replica, const std::string& node);
 
 }  // namespace understudy::raft

@@ -76,8 +76,7 @@ std::size_t encoded_words(const entry_content& content) {
     words += 6 + words_for(c.key.size()) + (is_zero_copy(c.value) ? 0 : words_for(c.value.size()));
   for (const auto& o : content.outcomes) words += 4 + words_for(o.reply.size());
   words += content.async_requests.size() * 8 + words_for(content.async_bodies.size());
-  for (const auto& m : content.members)
-    words += 6 + words_for(m.name.size() + 1) + words_for(m.address.size() + 1);
+  for (const auto& m : content.members) words += 6 + words_for(m.name.size() + 1);
   return words + content.sessions.size() * 3 + content.marks.size() * 5;
 }
 
@@ -112,7 +111,6 @@ void encode_members(capnp::List<message::GroupMember>::Builder list,
   for (unsigned i = 0; i < list.size(); ++i) {
     list[i].setNode(members[i].node.value);
     list[i].setName(members[i].name);
-    list[i].setAddress(members[i].address);
     list[i].setKind(static_cast<std::uint8_t>(members[i].kind));
   }
 }
@@ -275,7 +273,7 @@ std::optional<group_configuration> configuration_of(const log_entry& entry) {
   for (auto each : list) {
     const auto kind = member_kind_of(each.getKind());
     if (!kind) return std::nullopt;
-    members.push_back({{each.getNode()}, each.getName(), each.getAddress(), *kind});
+    members.push_back({{each.getNode()}, each.getName(), *kind});
   }
   return group_configuration{entry.index, std::move(members), opened.get().getAssignmentVersion()};
 }

@@ -54,7 +54,6 @@ bool prepare_truncation(follower_actor* self, log_index first_new) {
 }
 
 void report_conf_change_reverted(follower_actor* self) {
-  self->publish_member_addresses();
   coverage_mark(coverage_point::conf_change_reverted);
   self->node().ports.log->write(severity::event,
                                 "a membership change of " + self->group().name +
@@ -106,7 +105,6 @@ std::optional<log_index> append_entries(follower_actor* self, const append_reque
       if (store.truncate_after(first_new.previous())) report_conf_change_reverted(self);
     }
     for (; skip < request.entries.size(); ++skip) store.append(request.entries[skip]);
-    self->publish_member_addresses();
   } else if (skip > 0) {
     coverage_mark(coverage_point::append_duplicate);
   }

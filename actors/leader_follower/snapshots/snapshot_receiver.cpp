@@ -71,7 +71,6 @@ void install(follower_actor* self, loaded_snapshot& snapshot) {
   const auto old_number = store_number_of(*store.state);
   auto old_state = std::make_shared<std::unique_ptr<state>>(std::move(store.state));
   store.install(snapshot);
-  self->publish_member_addresses();
   s.verified_index = id.index;
   s.log_matched = false;
   self->node().ports.log->write(severity::event,

@@ -34,7 +34,7 @@ class proxy_actor final : public node_actor {
     register_as(replica_key(group_.service.name(), group_.partition));
     router_.emplace(*this, group_, settings_.client_coordinates, [] {});
     dispatch_table table{router_->handlers()};
-    for (auto& each : unsupported_command_handlers(*this, group_)) table.add(std::move(each));
+    table.add(transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>([this](const frame& request, from_type from) {
       opened_frame opened{request};
       (void)router_->route(request, opened.body<message::SubmitBatch>(), from, false);

@@ -1,107 +1,122 @@
 #include "actors/status/dashboard/cluster_json.hpp"
 
-#include "actors/http/admin_client.hpp"
 #include "actors/replica/reporting.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/verdict.hpp"
-#include "runtime/config/node_endpoints.hpp"
+#include "runtime/cluster/node_contact.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
-#include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cmath>
 
 namespace understudy {
 
 namespace {
 
-using json_value = nlohmann::json;
+using document = message::ClusterStatus;
 using report_reader = message::NodeReport::Reader;
 /// The last report of each node. Copied, because a frame limits how often a field may be read.
 using report_copies = std::map<std::string, capnp::MallocMessageBuilder>;
 
-/// The response has the history of this many request types, the most frequent types first.
+/// The document has the history of this many request types, the most frequent types first.
 constexpr std::size_t charted_types_max = 16;
 constexpr std::size_t reported_text_bytes_max = 512;
+constexpr std::size_t listed_status_bytes_max = 4u << 20;
 
 std::string reported_text(capnp::Text::Reader text) {
   return {text.begin(), std::min(text.size(), reported_text_bytes_max)};
 }
 
-json_value finding_json(const finding& each) {
-  return {{"level", name_of(each.level)}, {"reason", each.reason}, {"next_step", each.next_step}};
+unsigned count_of(const auto& items) {
+  return static_cast<unsigned>(items.size());
 }
 
 // -- Requests
 
-json_value share_json(const request_stats& stats) {
-  json_value percent;
-  if (stats.total() > 0)
-    percent = 100 * static_cast<double>(stats.answered()) / static_cast<double>(stats.total());
-  return {{"requests", stats.total()}, {"answered", stats.answered()}, {"percent", percent}};
-}
-
-json_value quantile_us(const request_stats& stats, double fraction) {
+double quantile_us(const request_stats& stats, double fraction) {
   const auto latency = stats.latency.quantile(fraction);
-  return latency ? json_value(*latency / std::chrono::microseconds{1}) : json_value();
+  return latency ? static_cast<double>(*latency / std::chrono::microseconds{1}) : std::nan("");
 }
 
-/// Returns the history of the requests with the label `only`, or of all requests if null.
-json_value series_json(const cluster_record::history& history, std::int64_t first, std::int64_t end,
-                       const request_label* only) {
-  json_value out{{"service", only ? only->service : ""}, {"type", only ? only->type : ""}};
-  std::array<std::vector<std::uint64_t>, request_result_names.size()> counts;
-  json_value::array_t p50;
-  json_value::array_t p99;
-  request_stats window;
-  for (auto second = first; second < end; ++second) {
-    request_stats sum;
-    if (const auto it = history.find(second); it != history.end())
+void write_share(document::Share::Builder out, const request_stats& stats) {
+  out.setRequests(stats.total());
+  out.setAnswered(stats.answered());
+  if (stats.total() > 0)
+    out.setPercent(100 * static_cast<double>(stats.answered()) /
+                   static_cast<double>(stats.total()));
+  out.setP50Micros(quantile_us(stats, 0.5));
+  out.setP99Micros(quantile_us(stats, 0.99));
+}
+
+/// The complete seconds for which the document shows requests.
+struct request_window {
+  explicit request_window(const cluster_snapshot& snapshot)
+      : history(snapshot.record.requests()),
+        end(snapshot.time_ms / 1000),
+        first(
+            std::clamp(snapshot.record.started_ms() / 1000, end - dashboard_window_seconds, end)) {}
+
+  /// Returns the requests of the seconds `from` to `to`, exclusive, with the label `only`, or with
+  /// any label if `only` is null.
+  request_stats sum(std::int64_t from, std::int64_t to, const request_label* only = nullptr) const {
+    request_stats total;
+    for (auto it = history.lower_bound(from); it != history.end() && it->first < to; ++it)
       for (const auto& [label, stats] : *it->second)
-        if (only == nullptr || label == *only) sum += stats;
-    for (std::size_t i = 0; i < counts.size(); ++i) counts[i].push_back(sum.results[i]);
-    p50.push_back(quantile_us(sum, 0.5));
-    p99.push_back(quantile_us(sum, 0.99));
-    window += sum;
+        if (only == nullptr || label == *only) total += stats;
+    return total;
   }
-  for (std::size_t i = 0; i < counts.size(); ++i) out[request_result_names[i]] = counts[i];
-  out["p50_us"] = std::move(p50);
-  out["p99_us"] = std::move(p99);
-  out["window"] = share_json(window);
-  out["window"]["p50_us"] = quantile_us(window, 0.5);
-  out["window"]["p99_us"] = quantile_us(window, 0.99);
-  return out;
+
+  const cluster_record::history& history;
+  const std::int64_t end;
+  const std::int64_t first;
+};
+
+void write_series(document::Series::Builder out, const request_window& window,
+                  const request_label* only) {
+  out.setService(only ? only->service : "");
+  out.setType(only ? only->type : "");
+  const auto seconds = static_cast<unsigned>(window.end - window.first);
+  std::array counts{out.initDone(seconds), out.initRejected(seconds), out.initUnavailable(seconds),
+                    out.initUnknown(seconds), out.initError(seconds)};
+  static_assert(counts.size() == request_result_names.size());
+  auto p50 = out.initP50Micros(seconds);
+  auto p99 = out.initP99Micros(seconds);
+  request_stats total;
+  for (unsigned i = 0; i < seconds; ++i) {
+    const auto sum = window.sum(window.first + i, window.first + i + 1, only);
+    for (std::size_t kind = 0; kind < counts.size(); ++kind) counts[kind].set(i, sum.results[kind]);
+    p50.set(i, quantile_us(sum, 0.5));
+    p99.set(i, quantile_us(sum, 0.99));
+    total += sum;
+  }
+  write_share(out.initWindow(), total);
 }
 
-void add_request_json(json_value& out, const cluster_snapshot& snapshot) {
-  const auto& record = snapshot.record;
-  const auto end = snapshot.time_ms / 1000;
-  const auto first = std::max(end - dashboard_window_seconds, record.started_ms() / 1000);
-  request_stats last_minute;
-  request_stats window;
+void write_availability(document::Availability::Builder out, const cluster_snapshot& snapshot) {
+  const request_window window{snapshot};
+  write_share(out.initLastMinute(),
+              window.sum(std::max(window.first, window.end - 60), window.end));
+  write_share(out.initLastFiveMinutes(), window.sum(window.first, window.end));
+  write_share(out.initSinceStart(), snapshot.record.totals());
+  out.setStartMillis(snapshot.record.started_ms());
+}
+
+void write_request_history(document::Requests::Builder out, const request_window& window) {
   std::map<request_label, std::uint64_t> frequencies;
-  for (const auto& [second, table] : record.requests()) {
-    if (second < first || second >= end) continue;
-    for (const auto& [label, stats] : *table) {
-      if (second >= end - 60) last_minute += stats;
-      window += stats;
-      frequencies[label] += stats.total();
-    }
-  }
-  out["availability"] = {{"last_minute", share_json(last_minute)},
-                         {"last_5_minutes", share_json(window)},
-                         {"since_start", share_json(record.totals())},
-                         {"start_ms", record.started_ms()}};
+  for (const auto& [second, table] : window.history)
+    if (second >= window.first && second < window.end)
+      for (const auto& [label, stats] : *table) frequencies[label] += stats.total();
   std::vector<std::pair<request_label, std::uint64_t>> types{frequencies.begin(),
                                                              frequencies.end()};
   std::ranges::stable_sort(types, std::greater{}, [](const auto& each) { return each.second; });
-  json_value::array_t series;
-  for (std::size_t i = 0; i < std::min(types.size(), charted_types_max); ++i)
-    series.push_back(series_json(record.requests(), first, end, &types[i].first));
-  out["requests"] = {{"first_second", first},
-                     {"all", series_json(record.requests(), first, end, nullptr)},
-                     {"types", std::move(series)}};
+  types.resize(std::min(types.size(), charted_types_max));
+  out.setFirstSecond(window.first);
+  write_series(out.initAll(), window, nullptr);
+  for (unsigned i = 0; auto each : out.initTypes(count_of(types)))
+    write_series(each, window, &types[i++].first);
 }
 
 // -- History
@@ -112,213 +127,221 @@ bool is_public_event(std::string_view kind) {
          kind == "takeover" || kind == "lost_writes";
 }
 
-void add_history_json(json_value& out, const cluster_snapshot& snapshot, bool for_operator) {
-  auto& outages = out["outages"] = json_value::array();
-  for (const auto& [period, seen_by] : snapshot.record.outages(snapshot.current))
-    outages.push_back(
-        {{"service", period.service},
-         {"start_ms", period.start_ms},
-         {"length_ms", (period.end_ms == 0 ? snapshot.time_ms : period.end_ms) - period.start_ms},
-         {"ongoing", period.end_ms == 0},
-         {"partitions", period.partitions},
-         {"cause", period.cause},
-         {"seen_by", seen_by}});
-  auto& events = out["events"] = json_value::array();
-  for (const auto& each : snapshot.record.events())
-    if (for_operator || is_public_event(each.kind))
-      events.push_back({{"time_ms", each.time_ms},
-                        {"node", each.node},
-                        {"kind", each.kind},
-                        {"text", each.text}});
-  auto& timeline = out["timeline"] = json_value::array();
-  for (const auto& phase : snapshot.timeline) {
-    auto lanes = json_value::object();
-    for (const auto& lane : phase.lanes)
-      lanes[lane.node] = {
-          {"reachable", lane.is_reachable}, {"leads", lane.leads}, {"holds", lane.holds}};
-    timeline.push_back({{"start_ms", phase.start_ms}, {"nodes", std::move(lanes)}});
+void write_outage_history(document::Builder out, const cluster_snapshot& snapshot) {
+  const auto outages = snapshot.record.outages(snapshot.current);
+  for (unsigned i = 0; auto each : out.initOutages(count_of(outages))) {
+    const auto& [period, seen_by] = outages[i++];
+    each.setService(period.service);
+    each.setStartMillis(period.start_ms);
+    each.setLengthMillis((period.end_ms == 0 ? snapshot.time_ms : period.end_ms) - period.start_ms);
+    each.setOngoing(period.end_ms == 0);
+    each.setPartitions(period.partitions);
+    each.setCause(period.cause);
+    write_names(seen_by, each.initSeenBy(count_of(seen_by)));
   }
 }
 
-// -- Nodes
-
-json_value usage_json(message::NodeStatus::Usage::Reader usage) {
-  if (usage.getLimit() == 0) return nullptr;
-  return {
-      {"used", usage.getUsed()}, {"limit", usage.getLimit()}, {"exhausted", usage.getExhausted()}};
+void write_event_history(document::Builder out, std::vector<cluster_event> events) {
+  if (!out.getCanOperate())
+    std::erase_if(events, [](const auto& each) { return !is_public_event(each.kind); });
+  for (unsigned i = 0; auto each : out.initEvents(count_of(events))) {
+    const auto& event = events[i++];
+    each.setTimeMillis(event.time_ms);
+    each.setNode(event.node);
+    each.setKind(event.kind);
+    each.setText(event.text);
+  }
 }
 
-void add_report_json(json_value& out, report_reader report, bool for_operator) {
-  const auto status = report.getStatus();
-  out["version"] = reported_text(status.getVersion());
-  out["application_version"] = reported_text(status.getApplicationVersion());
-  out["uptime_ms"] = status.getUptimeMillis();
-  out["memory"] = usage_json(status.getMemory());
-  out["descriptors"] = usage_json(status.getDescriptors());
-  out["disk"] = usage_json(status.getDisk());
+void write_timeline(document::Builder out, const std::deque<timeline_phase>& phases) {
+  for (unsigned i = 0; auto each : out.initTimeline(count_of(phases))) {
+    const auto& phase = phases[i++];
+    each.setStartMillis(phase.start_ms);
+    for (unsigned position = 0; auto node : each.initNodes(count_of(phase.lanes))) {
+      const auto& lane = phase.lanes[position++];
+      node.setName(lane.node);
+      node.setReachable(lane.is_reachable);
+      node.setLeads(lane.leads);
+      node.setHolds(lane.holds);
+    }
+  }
+}
+
+// -- Nodes and services
+
+void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader status) {
+  out.setVersion(reported_text(status.getVersion()));
+  out.setApplicationVersion(reported_text(status.getApplicationVersion()));
+  out.setUptimeMillis(static_cast<double>(status.getUptimeMillis()));
+  if (status.getMemory().getLimit() > 0) out.setMemory(status.getMemory());
+  if (status.getDescriptors().getLimit() > 0) out.setDescriptors(status.getDescriptors());
+  if (status.getDisk().getLimit() > 0) out.setDisk(status.getDisk());
   for (auto each : status.getNodes())
-    if (each.getName() == status.getNode()) out["clock_offset_ms"] = each.getClockOffsetMillis();
-  auto& actors = out["actors"] = json_value::array();
-  for (auto each : report.getActors()) {
-    if (actors.size() == report_actors_max) break;
-    actors.push_back({{"name", reported_text(each.getName())},
-                      {"depth", each.getDepth()},
-                      {"running", each.getRunning()},
-                      {"restarts", each.getRestarts()},
-                      {"last_failure", for_operator ? reported_text(each.getLastFailure()) : ""},
-                      {"omitted_children", each.getOmittedChildren()}});
+    if (each.getName() == status.getNode())
+      out.setClockOffsetMillis(static_cast<double>(each.getClockOffsetMillis()));
+}
+
+void write_actor_tree(document::Node::Builder out, report_reader report, bool for_operator) {
+  const auto count = std::min<std::size_t>(report.getActors().size(), report_actors_max);
+  for (unsigned i = 0; auto each : out.initActors(static_cast<unsigned>(count))) {
+    const auto actor = report.getActors()[i++];
+    each.setName(reported_text(actor.getName()));
+    each.setDepth(actor.getDepth());
+    each.setRunning(actor.getRunning());
+    each.setRestarts(actor.getRestarts());
+    each.setLastFailure(for_operator ? reported_text(actor.getLastFailure()) : "");
+    each.setOmittedChildren(actor.getOmittedChildren());
   }
 }
 
 /// Renders one snapshot.
 class cluster_renderer {
  public:
-  cluster_renderer(const cluster_snapshot& snapshot, report_copies& reports, bool for_operator)
-      : snapshot_(snapshot), for_operator_(for_operator), layout_(snapshot.settings->layout) {
+  cluster_renderer(const cluster_snapshot& snapshot, report_copies& reports, document_form form)
+      : snapshot_(snapshot), form_(form), layout_(snapshot.settings->layout) {
     layout_.adopt(snapshot.view);
     for (auto& [name, copy] : reports) reports_[name] = copy.getRoot<message::NodeReport>();
+    const auto& current = form == document_form::with_status ? snapshot.replied : snapshot.current;
     std::vector<node_observation> observations;
     for (const auto& name : snapshot.nodes) {
       observations.push_back({name});
-      if (reports_.contains(name) && std::ranges::count(snapshot.current, name) > 0)
+      if (reports_.contains(name) && std::ranges::count(current, name) > 0)
         observations.back().status = reports_[name].getStatus();
     }
     health_ = assess_cluster(layout_, observations);
   }
 
   std::string render() const {
-    json_value out{{"cluster", snapshot_.cluster},
-                   {"node", snapshot_.node},
-                   {"time_ms", snapshot_.time_ms},
-                   {"can_operate", for_operator_},
-                   {"services", json_value::array()}};
-    for (const auto& each : findings_of(health_)) out["findings"].push_back(finding_json(each));
-    out["verdict"] = out["findings"][0];
-    for (const auto& each : health_.nodes) out["nodes"].push_back(node_json(each));
-    for (const auto& each : health_.services) out["services"].push_back(service_json(each));
-    if (is_elastic(*layout_.view))
-      out["membership"] = json_value::parse(render_node_list(), nullptr, false);
-    add_request_json(out, snapshot_);
-    add_history_json(out, snapshot_, for_operator_);
-    return out.dump(-1, ' ', false, json_value::error_handler_t::replace);
+    return make_json<document>([this](document::Builder out) {
+      out.setCluster(snapshot_.cluster);
+      out.setNode(snapshot_.node);
+      out.setTimeMillis(snapshot_.time_ms);
+      out.setCanOperate(form_ == document_form::for_operator);
+      write_findings(out, health_);
+      for (unsigned i = 0; auto each : out.initNodes(count_of(health_.nodes)))
+        write_node(each, health_.nodes[i++]);
+      for (unsigned i = 0; auto each : out.initServices(count_of(health_.services)))
+        write_service(each, health_.services[i++]);
+      if (is_elastic(*layout_.view)) write_membership(out.initMembership());
+      write_availability(out.initAvailability(), snapshot_);
+      if (form_ == document_form::with_status) return write_statuses(out);
+      write_request_history(out.initRequests(), request_window{snapshot_});
+      write_outage_history(out, snapshot_);
+      write_event_history(out, snapshot_.record.events());
+      write_timeline(out, snapshot_.timeline);
+    });
   }
 
   std::string render_node_list() const {
-    capnp::MallocMessageBuilder arena;
-    auto list = arena.initRoot<message::NodeList>();
-    list.setCluster(snapshot_.cluster);
-    list.setNode(snapshot_.node);
-    write_node_list(list, *layout_.view, health_, snapshot_.controller.get());
-    return to_json(list.asReader());
+    return make_json<message::NodeList>([this](auto out) { write_membership(out); });
   }
 
  private:
-  /// Returns the address of the node's dashboard, or an empty string.
-  std::string url_of(const std::string& name) const {
-    const auto& settings = *snapshot_.settings;
-    const auto* known = layout_.view->find(node_id_of(name));
-    if (const auto contact = known ? contact_of(*known) : node_config{}; contact.admin.port != 0)
-      return (settings.uses_tls ? "https://" : "http://") + to_string(admin_endpoint(contact)) +
-             "/";
-    const auto url = settings.urls.find(name);
-    return url == settings.urls.end() ? "" : url->second;
+  void write_membership(message::NodeList::Builder out) const {
+    out.setCluster(snapshot_.cluster);
+    out.setNode(snapshot_.node);
+    write_node_list(out, *layout_.view, health_, snapshot_.controller.get());
   }
 
-  json_value node_json(const node_health& node) const {
-    json_value out{{"name", node.name},
-                   {"state", name_of(node.presence)},
-                   {"member", node.is_member},
-                   {"stale", !node.status}};
-    if (const auto url = url_of(node.name); !url.empty()) out["url"] = url;
+  void write_node(document::Node::Builder out, const node_health& node) const {
+    out.setName(node.name);
+    out.setState(name_of(node.presence));
+    out.setMember(node.is_member);
+    out.setReachable(node.status.has_value());
+    out.setStale(!node.status);
+    if (const auto* known = layout_.view->find(node_id_of(node.name));
+        known && !known->admin.empty())
+      out.setUrl(dashboard_url(contact_of(*known), snapshot_.settings->uses_tls));
     if (const auto report = reports_.find(node.name); report != reports_.end()) {
-      out["report_age_ms"] = snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms;
-      add_report_json(out, report->second, for_operator_);
+      out.setReportAgeMillis(
+          static_cast<double>(snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms));
+      write_node_facts(out, report->second.getStatus());
+      if (form_ != document_form::with_status)
+        write_actor_tree(out, report->second, form_ == document_form::for_operator);
     }
     if (const auto own = reports_.find(snapshot_.node); own != reports_.end())
       for (auto each : own->second.getStatus().getNodes()) {
         if (each.getName() != node.name) continue;
-        out["last_contact_ms"] = each.getLastContactMillis();
-        if (each.hasDialError()) out["dial_error"] = reported_text(each.getDialError());
+        out.setLastContactMillis(static_cast<double>(each.getLastContactMillis()));
+        if (each.hasDialError()) out.setDialError(reported_text(each.getDialError()));
       }
-    return out;
   }
 
-  json_value service_json(const service_health& service) const {
+  void write_statuses(document::Builder out) const {
+    std::size_t bytes = 0;
+    for (unsigned i = 0; auto each : out.getNodes()) {
+      const auto& node = health_.nodes[i++];
+      each.setNode(node.name);
+      if (!node.status) continue;
+      bytes += node.status->totalSize().wordCount * sizeof(capnp::word);
+      if (bytes <= listed_status_bytes_max) each.setStatus(*node.status);
+    }
+  }
+
+  void write_service(document::Service::Builder out, const service_health& service) const {
     constexpr const char* kinds[] = {"leader-follower", "leader-leader", "leaderless",
                                      "stateless",       "singleton",     "address"};
-    json_value out{{"name", service.layout->name},
-                   {"kind", kinds[static_cast<std::size_t>(service.layout->type)]}};
-    json_value::array_t levels;
-    json_value::array_t leaders;
-    for (const auto& each : service.partitions) {
-      levels.emplace_back(name_of(each.level));
-      leaders.emplace_back(each.leader ? health_.nodes[*each.leader].name : "");
+    out.setName(service.layout->name);
+    out.setKind(kinds[static_cast<std::size_t>(service.layout->type)]);
+    auto levels = out.initLevels(count_of(service.partitions));
+    auto leaders = out.initLeaders(levels.size());
+    for (unsigned i = 0; i < levels.size(); ++i) {
+      const auto& partition = service.partitions[i];
+      levels.set(i, name_of(partition.level));
+      leaders.set(i, partition.leader ? health_.nodes[*partition.leader].name : "");
     }
-    out["levels"] = std::move(levels);
-    out["leaders"] = std::move(leaders);
-    for (std::size_t i = 0; i < health_.nodes.size(); ++i)
-      out["replicas"].push_back(replicas_json(service, i));
-    add_counts_json(out, service.layout->name);
-    return out;
+    for (unsigned i = 0; auto each : out.initReplicas(count_of(health_.nodes)))
+      write_replicas(each, service, i++);
+    write_counts(out, service.layout->name);
   }
 
-  /// Returns the roles and the lag of the replicas on one node, by partition.
-  json_value replicas_json(const service_health& service, std::size_t position) const {
+  void write_replicas(document::Replicas::Builder out, const service_health& service,
+                      std::size_t position) const {
     const auto& node = health_.nodes[position];
-    json_value::array_t roles;
-    std::vector<std::uint64_t> lag;
+    out.setNode(node.name);
+    auto roles = out.initRoles(count_of(service.partitions));
+    auto lag = out.initLagEntries(roles.size());
     std::vector<std::uint32_t> behind;
     std::vector<std::uint32_t> moving;
-    for (const auto& partition : service.partitions) {
-      const auto& replica = partition.replicas[position];
-      if (replica.is_behind) behind.push_back(static_cast<std::uint32_t>(roles.size()));
-      if (replica.is_moving) moving.push_back(static_cast<std::uint32_t>(roles.size()));
-      roles.emplace_back(!replica.is_member && !replica.is_moving      ? "none"
+    for (unsigned i = 0; i < roles.size(); ++i) {
+      const auto& replica = service.partitions[i].replicas[position];
+      if (replica.is_behind) behind.push_back(i);
+      if (replica.is_moving) moving.push_back(i);
+      roles.set(
+          i, std::string{!replica.is_member && !replica.is_moving      ? "none"
                          : node.presence == node_presence::unreachable ? "unreachable"
-                                                                       : role_name(replica.role));
-      lag.push_back(replica.lag_entries);
+                                                                       : role_name(replica.role)});
+      lag.set(i, replica.lag_entries);
     }
-    return {{"node", node.name},
-            {"roles", std::move(roles)},
-            {"lag_entries", lag},
-            {"behind", behind},
-            {"moving", moving}};
+    out.setBehind(kj::arrayPtr(behind.data(), behind.size()));
+    out.setMoving(kj::arrayPtr(moving.data(), moving.size()));
   }
 
   /// Adds the facts that the nodes report for the service as a whole. The lost writes and the
   /// conflicts of a stale report still count.
-  void add_counts_json(json_value& out, const std::string& service) const {
-    std::uint64_t lost_writes = 0;
-    std::uint64_t conflicts = 0;
+  void write_counts(document::Service::Builder out, const std::string& service) const {
     std::set<std::string> addresses;
     for (const auto& [name, report] : reports_) {
       for (auto each : report.getConflicts())
-        if (each.getService() == service) conflicts = std::max(conflicts, each.getCount());
+        if (each.getService() == service)
+          out.setConflicts(std::max(out.getConflicts(), each.getCount()));
       for (auto each : report.getStatus().getServices()) {
         if (each.getName() != service) continue;
-        lost_writes += each.getLostWrites();
+        out.setLostWrites(out.getLostWrites() + each.getLostWrites());
         for (auto address : each.getAddresses())
           if (addresses.size() < report_actors_max) addresses.insert(reported_text(address));
       }
     }
-    out["lost_writes"] = lost_writes;
-    out["conflicts"] = conflicts;
-    out["addresses"] = addresses;
-    std::optional<message::NodeStatus::Outbox::Reader> oldest;
+    write_names({addresses.begin(), addresses.end()}, out.initAddresses(count_of(addresses)));
     for (const auto& node : health_.nodes)
       for (auto each : node.status.value_or(message::NodeStatus::Reader{}).getOutboxes())
         if (each.getService() == service &&
-            (!oldest || each.getOldestMillis() > oldest->getOldestMillis()))
-          oldest = each;
-    if (oldest)
-      out["outbox"] = {{"messages", oldest->getMessages()},
-                       {"oldest_ms", oldest->getOldestMillis()},
-                       {"timers", oldest->getTimers()},
-                       {"dead_letters", oldest->getDeadLetters()}};
+            (!out.hasOutbox() || each.getOldestMillis() > out.getOutbox().getOldestMillis()))
+          out.setOutbox(each);
   }
 
   const cluster_snapshot& snapshot_;
-  bool for_operator_;
+  document_form form_;
   cluster_layout layout_;
   std::map<std::string, report_reader> reports_;
   cluster_health health_;
@@ -351,25 +374,25 @@ report_copies copy_reports(const cluster_snapshot& snapshot, bool validates) {
   return copies;
 }
 
-std::string render_snapshot(const cluster_snapshot& snapshot, bool for_operator,
+std::string render_snapshot(const cluster_snapshot& snapshot, document_form form,
                             std::string (cluster_renderer::*render)() const) {
   try {
     auto reports = copy_reports(snapshot, false);
-    return (cluster_renderer{snapshot, reports, for_operator}.*render)();
+    return (cluster_renderer{snapshot, reports, form}.*render)();
   } catch (const kj::Exception&) {  // Validation costs more than rendering, and is rarely needed.
     auto reports = copy_reports(snapshot, true);
-    return (cluster_renderer{snapshot, reports, for_operator}.*render)();
+    return (cluster_renderer{snapshot, reports, form}.*render)();
   }
 }
 
 }  // namespace
 
-std::string cluster_json(const cluster_snapshot& snapshot, bool for_operator) {
-  return render_snapshot(snapshot, for_operator, &cluster_renderer::render);
+std::string cluster_json(const cluster_snapshot& snapshot, document_form form) {
+  return render_snapshot(snapshot, form, &cluster_renderer::render);
 }
 
 std::string node_list_json(const cluster_snapshot& snapshot) {
-  return render_snapshot(snapshot, false, &cluster_renderer::render_node_list);
+  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::render_node_list);
 }
 
 }  // namespace understudy

@@ -1,6 +1,5 @@
 #pragma once
-/// Renders the response of GET /api/v1/cluster. docs/reference/commands.md lists the fields. The
-/// module performs no I/O.
+/// Renders the status document of a cluster (message::ClusterStatus). The module performs no I/O.
 
 #include <string>
 
@@ -8,12 +7,20 @@ namespace understudy {
 
 struct cluster_snapshot;
 
-/// Returns the JSON form of `snapshot`, with the verdict. A node whose report is malformed counts
-/// as a node without a report. Unless `for_operator` is true, omits the texts that may quote
-/// private messages or the audit log.
-std::string cluster_json(const cluster_snapshot& snapshot, bool for_operator);
+/// Selects the parts of the document.
+enum class document_form {
+  for_reader,    ///< With the history, but without texts that may quote messages or the audit log.
+  for_operator,  ///< With the whole history.
+  /// With the status of each node instead of the history. Only the reports of the snapshot's own
+  /// collection count. Beyond 4 MiB of reports, the further nodes are listed without their status.
+  with_status,
+};
 
-/// Returns the nodes and the moves of `snapshot` as the JSON of a message::NodeList.
+/// Returns the JSON form of `snapshot`. A node whose report is malformed counts as a node without a
+/// report.
+std::string cluster_json(const cluster_snapshot& snapshot, document_form form);
+
+/// Returns only the `membership` of the document, a message::NodeList.
 std::string node_list_json(const cluster_snapshot& snapshot);
 
 }  // namespace understudy

@@ -109,11 +109,12 @@ void keep_last(std::vector<Element>& all, std::size_t count) {
 
 }  // namespace
 
-bool cluster_record::add(const std::string& node, const frame& report, std::int64_t now_ms) {
+bool cluster_record::add(const std::string& node, const frame& report, std::uint64_t round,
+                         std::int64_t now_ms) {
   opened_frame opened{report};
   const auto body = opened.body<message::NodeReport>();
   const auto* known = find(node);
-  if (report.size() > report_bytes_max || (known != nullptr && body.getNonce() <= known->nonce) ||
+  if (report.size() > report_bytes_max || (known != nullptr && round <= known->round) ||
       body.getStatus().getNode() != node)
     return false;
   const report_parser parser{body, now_ms};
@@ -128,7 +129,7 @@ bool cluster_record::add(const std::string& node, const frame& report, std::int6
   auto& record = nodes_[node];
   record.report = report;
   record.received_ms = now_ms;
-  record.nonce = body.getNonce();
+  record.round = round;
   if (from.incarnation == 0) return true;  // The report has only the status.
   if (from.incarnation != record.cursor.incarnation) {
     retire(node, record);

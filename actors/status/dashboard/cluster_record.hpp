@@ -31,17 +31,17 @@ class cluster_record {
   struct node_record {
     frame report = {};             ///< The last message::NodeReport.
     std::int64_t received_ms = 0;  ///< The local wall-clock time at which `report` arrived.
-    std::uint64_t nonce = 0;
+    std::uint64_t round = 0;       ///< The number of the collection that has asked for `report`.
     report_cursor cursor = {};
     request_stats totals = {};  ///< The requests since the node's last start, without latencies.
     std::vector<outage> outages = {};  ///< The outages since the node's last start.
   };
   using history = std::map<std::int64_t, std::shared_ptr<const request_table>>;
 
-  /// Adds the message::NodeReport `report` of `node`. Returns false, and changes nothing, if the
-  /// report is too large or not newer than the node's last report.
+  /// Adds the message::NodeReport `report` of `node` from the collection `round`. Returns false,
+  /// and changes nothing, if the report is too large or not newer than the node's last report.
   /// @throws kj::Exception if the report is malformed. Nothing has changed then.
-  bool add(const std::string& node, const frame& report, std::int64_t now_ms);
+  bool add(const std::string& node, const frame& report, std::uint64_t round, std::int64_t now_ms);
 
   /// Drops the reports of the nodes that are not in `view`. Keeps their requests and outages.
   void forget_removed_nodes(const cluster_view& view);

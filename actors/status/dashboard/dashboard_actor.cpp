@@ -1,6 +1,6 @@
 #include "actors/status/dashboard/dashboard_actor.hpp"
 
-#include "actors/http/admin_client.hpp"
+#include "actors/replica/replica_interface.hpp"
 #include "actors/status/dashboard/outage_monitor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -18,6 +18,8 @@ constexpr std::chrono::milliseconds report_interval_min{200};
 /// the admin actor.
 constexpr std::chrono::seconds report_lifetime{3};
 
+/// A report that misses its collection is still used by the following collections.
+constexpr std::chrono::seconds report_timeout{10};
 /// Stands for the controller among the sources of a collection.
 constexpr node_id controller_source{};
 
@@ -29,14 +31,14 @@ class report_provider {
       : self_(self), settings_(std::move(settings)), log_(log) {}
 
   void handle_request(message::ReportRequest::Reader request, const sender& from) {
-    const pending_request pending{request.getNonce(), report_cursor::read(request.getCursor())};
+    const pending_request pending{from.actor, report_cursor::read(request.getCursor())};
     if (requests_.size() < assessed_nodes_max) requests_[from.node] = pending;
     start_round();
   }
 
  private:
   struct pending_request {
-    std::uint64_t nonce = 0;
+    actor_key reply_key;
     report_cursor cursor = {};
   };
 
@@ -66,15 +68,18 @@ class report_provider {
                       outages = log_.outages(self_.node().ports.clock->wall_ms())] {
       for (const auto& each : requests) {
         const auto fill = [&](message::NodeReport::Builder report) {
-          report.setNonce(each.second.nonce);
           write_report_status(report, *node, *view, settings->layout);
           if (const auto& version = settings->application_version; !version.empty())
             report.getStatus().setApplicationVersion(version);
+          // A bug in the program's hook must not end this thread, and with it every node.
+          if (settings->add_status)
+            (void)kj::runCatchingExceptions(
+                [&] { settings->add_status(*node, report.getStatus()); });
           write_report_details(report, *node, each.second.cursor, outages,
                                *settings->root_supervisor);
         };
         (*reports)[each.first] = make_frame<message::NodeReport>(
-            {0, {node->id, dashboard_key()}, dashboard_key(), {}}, fill, 2048);
+            {0, {node->id, dashboard_key()}, each.second.reply_key, {}}, fill, 2048);
       }
     };
     self_.node().ports.executor->run_blocking(job, self_.handle(), task{[this, reports] {
@@ -91,12 +96,8 @@ class report_provider {
     opened_frame opened{report};
     const auto whole = opened.body<message::NodeReport>();
     (void)self_.send_frame<message::NodeReport>(
-        {to, dashboard_key()}, {},
-        [&](message::NodeReport::Builder out) {
-          out.setNonce(whole.getNonce());
-          out.setStatus(whole.getStatus());
-        },
-        256);
+        {to, report.head().to}, {},
+        [&](message::NodeReport::Builder out) { out.setStatus(whole.getStatus()); }, 256);
   }
 
   node_actor& self_;
@@ -119,18 +120,20 @@ class dashboard_actor final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(dashboard_key());
     post(node().registry->find(monitor_key()), watch_nodes{handle()});
-    dispatch_table table{
-        {on<message::ReportRequest>(std::bind_front(&report_provider::handle_request, &provider_)),
-         on_frame<message::NodeReport>(std::bind_front(&dashboard_actor::handle_report, this))}};
-    monitor_.start(table);
-    return serve(std::move(table),
+    post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    monitor_.start();
+    return serve(dispatch_table{{on<message::ReportRequest>(
+                     std::bind_front(&report_provider::handle_request, &provider_))}},
                  {[this](const cluster_query& query) { handle_query(query); },
-                  [this](const node_status_changed& change) { on_node_changed(change.node); }});
+                  [this](const node_status_changed& change) { on_node_changed(change.node); },
+                  [this](const view_changed&) { monitor_.update_nodes(); },
+                  [this](const partition_leader& next) { monitor_.on_leader_changed(next); }});
   }
 
   void on_exit() override {
     node_actor::on_exit();
     queries_.clear();
+    next_queries_.clear();
   }
 
  private:
@@ -138,8 +141,7 @@ class dashboard_actor final : public node_actor {
   std::vector<node_status> known_nodes() const {
     auto nodes = settings_->node_table->snapshot();
     const auto view = node().view();
-    if (is_elastic(*view))
-      std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
+    std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
     for (const auto& each : view->nodes)
       if (std::ranges::count(nodes, each.id, &node_status::node) == 0)
         nodes.push_back({each.id, each.name,
@@ -150,16 +152,20 @@ class dashboard_actor final : public node_actor {
   }
 
   void handle_query(const cluster_query& query) {
-    if (snapshot_ && now() < snapshot_expires_at_) return query.callback(snapshot_);
+    if (query.needs_new_collection && !queries_.empty()) return next_queries_.push_back(query);
+    if (!query.needs_new_collection && snapshot_ && now() < snapshot_expires_at_)
+      return query.callback(snapshot_);
     queries_.push_back(query);
-    if (queries_.size() > 1) return;
-    ++nonce_;
+    if (queries_.size() == 1) collect();
+  }
+
+  void collect() {
+    ++round_;
     for (const auto& each : known_nodes())
-      if (each.state == node_state::alive && request_report(each) == errc::none)
-        awaited_.insert(each.node);
+      if (each.state == node_state::alive) request_report(each);
     request_controller_report();
-    after(collection_timeout, [this, nonce = nonce_] {
-      if (nonce == nonce_) publish();
+    after(collection_timeout, [this, round = round_] {
+      if (round == round_) publish();
     });
   }
 
@@ -185,25 +191,19 @@ class dashboard_actor final : public node_actor {
     stop_awaiting(controller_source);
   }
 
-  errc request_report(const node_status& target) {
-    const auto* known = record_.find(target.name);
-    return send_frame<message::ReportRequest>({target.node, dashboard_key()}, {},
-                                              [&](message::ReportRequest::Builder request) {
-                                                request.setNonce(nonce_);
-                                                if (known != nullptr)
-                                                  known->cursor.write(request.initCursor());
-                                              });
-  }
-
-  void handle_report(const frame& report, const understudy::sender& from) {
-    const auto nodes = known_nodes();
-    const auto source = std::ranges::find(nodes, from.node, &node_status::node);
-    const auto nonce = opened_frame{report}.body<message::NodeReport>().getNonce();
-    if (source == nodes.end() || nonce < first_nonce_ || nonce > nonce_ ||
-        !record_.add(source->name, report, node().ports.clock->wall_ms()))
-      return;
-    stale_at_[from.node] = now() + report_lifetime;
-    if (nonce == nonce_) stop_awaiting(from.node);
+  void request_report(const node_status& target) {
+    awaited_.insert(target.node);
+    const auto fill = [known = record_.find(target.name)](message::ReportRequest::Builder request) {
+      if (known != nullptr) known->cursor.write(request.initCursor());
+    };
+    ask<message::ReportRequest, message::NodeReport>(
+        {target.node, dashboard_key()}, report_timeout, fill,
+        [this, target, round = round_](const auto& reply) {
+          if (reply &&
+              record_.add(target.name, (*reply).message, round, node().ports.clock->wall_ms()))
+            stale_at_[target.node] = now() + report_lifetime;
+          if (round == round_) stop_awaiting(target.node);
+        });
   }
 
   /// The last report of a node that has failed or restarted is stale immediately.
@@ -229,15 +229,19 @@ class dashboard_actor final : public node_actor {
                           .timeline = monitor_.log().timeline(),
                           .view = node().view()};
     if (now() < stale_at_[controller_source]) next.controller = controller_;
-    if (is_elastic(*next.view)) record_.forget_removed_nodes(*next.view);
+    record_.forget_removed_nodes(*next.view);
     for (const auto& each : known_nodes()) {
       next.nodes.push_back(each.name);
       if (each.state == node_state::alive && now() < stale_at_[each.node])
         next.current.push_back(each.name);
+      if (const auto* known = record_.find(each.name); known != nullptr && known->round == round_)
+        next.replied.push_back(each.name);
     }
     snapshot_ = std::make_shared<const cluster_snapshot>(std::move(next));
     snapshot_expires_at_ = now() + snapshot_lifetime;
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot_);
+    queries_.swap(next_queries_);
+    if (!queries_.empty()) collect();
   }
 
   std::shared_ptr<const dashboard_settings> settings_;
@@ -246,26 +250,17 @@ class dashboard_actor final : public node_actor {
 
   cluster_record record_;
   std::map<node_id, time_point> stale_at_;  ///< When the last report of each node becomes stale.
-  /// Random, so that the actor ignores the replies to the requests of its predecessor.
-  const std::uint64_t first_nonce_ = node().ports.random->next() / 2;
-  std::uint64_t nonce_ = first_nonce_;  ///< Identifies the last collection.
+  std::uint64_t round_ = 0;                 ///< The number of the last collection.
   std::set<node_id> awaited_;
   std::shared_ptr<const controller_report> controller_;
   bool is_asking_controller_ = false;
-  std::vector<cluster_query> queries_;  ///< Not empty while a collection runs.
+  std::vector<cluster_query> queries_;       ///< Not empty while a collection runs.
+  std::vector<cluster_query> next_queries_;  ///< The queries that wait for the next collection.
   std::shared_ptr<const cluster_snapshot> snapshot_;
   time_point snapshot_expires_at_{};
 };
 
 }  // namespace
-
-dashboard_settings dashboard_settings_of(const cluster_config& config) {
-  dashboard_settings settings{layout_of(config)};
-  settings.uses_tls = config.uses_tls();
-  for (const auto* each : admin_nodes(config, {}))
-    settings.urls[each->name] = dashboard_url(config, *each);
-  return settings;
-}
 
 actor_key dashboard_key() {
   return actor_key_of("dashboard");

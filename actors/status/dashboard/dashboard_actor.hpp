@@ -7,28 +7,24 @@
 /// collection, and the result is reused for 400 ms. The node collects the status of its replicas at
 /// most five times per second, however many nodes ask.
 ///
-/// Receives: cluster_query, node_status_changed, ReportRequest, NodeReport, and the messages of
-/// outage_monitor. Sends: ReportRequest, NodeReport, node_snapshot_query to the admin actor, and
+/// Receives: cluster_query, node_status_changed, view_changed, partition_leader and
+/// ReportRequest. Sends: ReportRequest, NodeReport, node_snapshot_query to the admin actor, and
 /// the command `describe` to the controller.
 
 #include "actors/status/dashboard/cluster_record.hpp"
 #include "actors/status/node_list.hpp"
+#include "actors/status/node_status.hpp"
 
 namespace understudy {
 
 struct dashboard_settings {
   cluster_layout layout;
-  /// The address of each configured node's dashboard, such as "https://a.example:8101/", by node
-  /// name. An address in the cluster view takes precedence.
-  std::map<std::string, std::string> urls = {};
   bool uses_tls = false;
   std::string application_version = {};
+  status_extension add_status = {};
   std::shared_ptr<const node_status_table> node_table = {};
   std::shared_ptr<const child_registry> root_supervisor = {};
 };
-
-/// Returns the layout and the addresses of `config`.
-dashboard_settings dashboard_settings_of(const cluster_config& config);
 
 /// The result of one collection. Immutable.
 struct cluster_snapshot {
@@ -42,12 +38,16 @@ struct cluster_snapshot {
   std::deque<timeline_phase> timeline = {};
   view_ptr view = std::make_shared<const cluster_view>();    ///< The view of the collecting node.
   std::shared_ptr<const controller_report> controller = {};  ///< Null without a current report.
+  std::vector<std::string> replied = {};  ///< The nodes that have replied to this collection.
 };
 
 /// Requests a snapshot. The callback runs in the actor's context. If the actor exits first, the
 /// callback is destroyed without being called.
 struct cluster_query {
   std::function<void(const std::shared_ptr<const cluster_snapshot>&)> callback;
+  /// If true, the snapshot comes from a collection that starts after the query, so it shows the
+  /// effects of all earlier commands.
+  bool needs_new_collection = false;
 };
 
 actor_key dashboard_key();

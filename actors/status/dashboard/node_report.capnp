@@ -14,25 +14,22 @@ struct ReportCursor {
 }
 
 struct ReportRequest {       # The receiver replies with NodeReport.
-  nonce @0 :UInt64;          # Increases with each request of a collector.
-  cursor @1 :ReportCursor;
+  cursor @0 :ReportCursor;
 }
 
 struct NodeReport {
-  nonce @0 :UInt64;
-  from @1 :ReportCursor;
+  from @0 :ReportCursor;
   # The start of `requests` and `events`: the request's cursor, or zeros if the node has restarted.
-  to @2 :ReportCursor;       # The cursor for the next request.
-  wallMillis @3 :Int64;
-  startedMillis @4 :Int64;
-  status @5 :NodeStatus;
-  # `perPartition` has only the fields that the verdict needs, and omits unchanged `members`.
-  totals @6 :List(UInt64);   # The requests since the start, indexed by request_result.
-  requests @7 :List(Requests);
-  events @8 :List(Event);
-  outages @9 :List(Outage);
-  actors @10 :List(Actor);   # The supervision tree in preorder.
-  conflicts @11 :List(Conflicts);
+  to @1 :ReportCursor;       # The cursor for the next request.
+  wallMillis @2 :Int64;
+  startedMillis @3 :Int64;
+  status @4 :NodeStatus;
+  totals @5 :List(UInt64);   # The requests since the start, indexed by request_result.
+  requests @6 :List(Requests);
+  events @7 :List(Event);
+  outages @8 :List(Outage);
+  actors @9 :List(Actor);   # The supervision tree in preorder.
+  conflicts @10 :List(Conflicts);
 
   struct Requests {
     # The requests of one type in one complete second.

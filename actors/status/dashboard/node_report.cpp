@@ -13,33 +13,6 @@ namespace {
 constexpr std::size_t listed_children_max = 24;
 constexpr std::size_t failure_bytes_max = 300;
 
-bool has_same_members(message::ServiceStatus::Reader x, message::ServiceStatus::Reader y) {
-  if (x.getMembers().size() != y.getMembers().size()) return false;
-  for (unsigned i = 0; i < x.getMembers().size(); ++i)
-    if (x.getMembers()[i].getName() != y.getMembers()[i].getName() ||
-        x.getMembers()[i].getKind() != y.getMembers()[i].getKind())
-      return false;
-  return true;
-}
-
-void write_partitions(message::ServiceStatus::Builder summary, const replica_statuses& replicas) {
-  auto list = summary.initPerPartition(static_cast<unsigned>(replicas.size()));
-  unsigned position = 0;
-  for (const auto& [partition, status_frame] : replicas) {
-    opened_frame opened{status_frame};
-    const auto status = opened.body<message::ServiceStatus>();
-    auto out = list[position++];
-    out.setPartition(partition);
-    out.setRole(status.getRole());
-    out.setEpoch(status.getEpoch());
-    out.setLastIndex(status.getLastIndex());
-    if (status.hasLeader()) out.setLeader(status.getLeader());
-    if (status.hasReason()) out.setReason(status.getReason());
-    if (status.hasReplicas()) out.setReplicas(status.getReplicas());
-    if (!has_same_members(status, summary.asReader())) out.setMembers(status.getMembers());
-  }
-}
-
 template <std::size_t Size>
 void write_counts(capnp::List<std::uint32_t>::Builder out,
                   const std::array<std::uint64_t, Size>& counts) {
@@ -151,11 +124,7 @@ void write_report_status(message::NodeReport::Builder out, const node_context& n
   out.setWallMillis(node.ports.clock->wall_ms());
   std::vector<reported_service> services;
   for (const auto& each : layout.services) services.push_back({each.name, each.partitions});
-  fill_node_status(out.initStatus(), node, view, services, false);
-  for (auto summary : out.getStatus().getServices())
-    if (const auto it = view.services.find(summary.getName().cStr());
-        it != view.services.end() && summary.getPartitions() > 1)
-      write_partitions(summary, it->second);
+  fill_node_status(out.initStatus(), node, view, services, true);
 }
 
 void write_report_details(message::NodeReport::Builder out, const node_context& node,

@@ -16,7 +16,7 @@ inline constexpr std::int64_t dashboard_window_seconds = 300;
 inline constexpr std::size_t report_rows_max = 4096;
 inline constexpr std::size_t report_events_max = 200;
 inline constexpr std::size_t report_actors_max = 256;
-/// A collector ignores a larger report. The status of 4,096 partitions takes about 1.5 MiB.
+/// A collector ignores a larger report. The status of 4,096 partitions takes about 2 MiB.
 inline constexpr std::size_t report_bytes_max = 16u << 20;
 
 /// See message::ReportCursor.

@@ -84,10 +84,6 @@ void outage_log::update_leader(std::size_t service, std::uint32_t partition, nod
   extend_timeline(now_ms);
 }
 
-bool outage_log::is_served(std::size_t service, std::uint32_t partition) const {
-  return partitions_[service][partition].state == service_state::served;
-}
-
 std::vector<outage> outage_log::outages(std::int64_t now_ms) const {
   std::vector<outage> listed;
   for (const auto& each : outages_) {

@@ -65,11 +65,6 @@ class outage_log {
   void update_leader(std::size_t service, std::uint32_t partition, node_id leader,
                      std::int64_t now_ms);
 
-  /// Returns true if the log follows the partition's leader, because the local node is a replica.
-  bool is_local(std::size_t service, std::uint32_t partition) const {
-    return partitions_[service][partition].is_local;
-  }
-  bool is_served(std::size_t service, std::uint32_t partition) const;
   /// Returns the outages, oldest first. Omits a gap of less than 500 ms that no failed node has
   /// caused, such as a leadership transfer.
   std::vector<outage> outages(std::int64_t now_ms) const;

@@ -2,14 +2,10 @@
 
 #include "runtime/service/partition.hpp"
 
-#include "messages/request.capnp.h"
-
 namespace understudy {
 
 namespace {
 
-constexpr std::chrono::seconds subscription_tick{1};
-constexpr unsigned ticks_per_subscription = 10;
 constexpr std::chrono::milliseconds holder_poll_interval{250};
 
 }  // namespace
@@ -27,15 +23,9 @@ outage_monitor::outage_monitor(node_actor& self, const cluster_layout& layout,
   }
 }
 
-void outage_monitor::start(dispatch_table& table) {
-  table.add(on<message::LeaderChanged>(
-      [this](auto notice, const sender& from) { on_leader(from, node_id{notice.getLeader()}); }));
-  table.add(on<message::ServiceStatus>([this](auto status, const sender& from) {
-    const std::string holder = status.getLeader();
-    on_leader(from, holder.empty() ? node_id{} : node_id_of(holder));
-  }));
+void outage_monitor::start() {
   update_nodes();
-  subscribe(0);
+  for (const auto& each : replicated_) self_.node().leaders->subscribe(each.first, self_.handle());
   if (!held_.empty()) poll_holders();
 }
 
@@ -43,10 +33,10 @@ void outage_monitor::update_nodes() {
   const auto now_ms = self_.node().ports.clock->wall_ms();
   const auto view = self_.node().view();
   // The view comes first, so that a removed node is no longer a replica when the node disappears.
-  if (view != log_.layout().view) log_.update_view(view, self_.node().id, now_ms);
+  const bool is_new_view = view != log_.layout().view;
+  if (is_new_view) log_.update_view(view, self_.node().id, now_ms);
   auto peers = node_table_.snapshot();
-  if (is_elastic(*view))
-    std::erase_if(peers, [&](const auto& each) { return !view->find(each.node); });
+  std::erase_if(peers, [&](const auto& each) { return !view->find(each.node); });
   std::vector<node_liveness> nodes;
   for (const auto& name : log_.layout().nodes)
     if (name != self_.node().name && std::ranges::count(peers, name, &node_status::name) == 0)
@@ -58,35 +48,32 @@ void outage_monitor::update_nodes() {
                                                       std::chrono::milliseconds{1}
                                        : 0});
   log_.update_nodes(nodes, now_ms);
+  // The log has ignored the leaders of the partitions that the previous view did not assign here.
+  if (is_new_view)
+    for (const auto& [key, partition] : replicated_)
+      log_.update_leader(partition.service, partition.index, self_.node().leaders->find(key).leader,
+                         now_ms);
 }
 
-void outage_monitor::subscribe(unsigned round) {
-  if (self_.node().view() != log_.layout().view) update_nodes();
-  // A subscription would make an idle proxy track its partition's leader.
-  for (const auto& [key, partition] : replicated_)
-    if (log_.is_local(partition.service, partition.index) &&
-        (round == 0 || !log_.is_served(partition.service, partition.index)) &&
-        self_.node().registry->find(key))
-      (void)self_.send_frame<message::WatchLeader>(
-          {self_.node().id, key}, {}, [](auto) {}, 4);
-  self_.after(subscription_tick,
-              [this, round] { subscribe((round + 1) % ticks_per_subscription); });
+void outage_monitor::on_leader_changed(const partition_leader& current) {
+  update_leader(replicated_.at(current.replica), current.leader);
 }
 
 void outage_monitor::poll_holders() {
-  for (const auto& each : held_)
-    if (self_.node().registry->find(each.first))
-      (void)self_.send_frame<message::StatusRequest>(
-          {self_.node().id, each.first}, {}, [](auto) {}, 4);
+  for (const auto& [key, group] : held_)
+    self_.ask<message::StatusRequest, message::ServiceStatus>(
+        {self_.node().id, key}, holder_poll_interval, [](auto) {},
+        [this, group = group](const auto& reply) {
+          if (!reply) return;
+          const std::string holder = (*reply).body.getLeader();
+          update_leader(group, holder.empty() ? node_id{} : node_id_of(holder));
+        });
   self_.after(holder_poll_interval, [this] { poll_holders(); });
 }
 
-void outage_monitor::on_leader(const sender& from, node_id leader) {
-  const auto& watched = held_.contains(from.actor) ? held_ : replicated_;
-  const auto it = watched.find(from.actor);
-  if (from.node != self_.node().id || it == watched.end()) return;
+void outage_monitor::update_leader(const watched_partition& partition, node_id leader) {
   update_nodes();
-  log_.update_leader(it->second.service, it->second.index, leader,
+  log_.update_leader(partition.service, partition.index, leader,
                      self_.node().ports.clock->wall_ms());
 }
 

@@ -2,11 +2,8 @@
 /// Feeds the outage log of a node. This component of the dashboard actor is the only part of the
 /// dashboard that works while no client asks.
 ///
-/// The monitor subscribes to the leader changes of the local replicas, and repeats the subscription
-/// every 10 s, because a restarted replica has forgotten its subscribers. Active-passive groups
-/// have no such subscription, so the monitor polls these groups.
-///
-/// Sends: WatchLeader, StatusRequest. Receives: LeaderChanged, ServiceStatus.
+/// The monitor subscribes to the node's leader_table. The table does not list the holders of
+/// active-passive groups, so the monitor polls these groups.
 
 #include <understudy/actor.hpp>
 
@@ -21,8 +18,9 @@ class outage_monitor {
   outage_monitor(node_actor& self, const cluster_layout& layout,
                  const node_status_table& node_table);
 
-  /// Adds the monitor's handlers to `table`, and starts the timers.
-  void start(dispatch_table& table);
+  /// Subscribes the actor, which must then pass each partition_leader to on_leader_changed().
+  void start();
+  void on_leader_changed(const partition_leader& current);
   /// Passes the current state of the failure detector and the cluster view to the log.
   void update_nodes();
   const outage_log& log() const { return log_; }
@@ -33,9 +31,8 @@ class outage_monitor {
     std::uint32_t index = 0;
   };
 
-  void subscribe(unsigned round);
   void poll_holders();
-  void on_leader(const sender& from, node_id leader);
+  void update_leader(const watched_partition& partition, node_id leader);
 
   node_actor& self_;
   const node_status_table& node_table_;

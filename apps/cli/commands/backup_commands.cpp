@@ -2,8 +2,9 @@
 
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
-#include "actors/http/admin_client.hpp"
+#include "actors/http/admin_responses.hpp"
 #include "actors/http/backup_api.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/posix/atomic_file.hpp"
 #include "runtime/posix/posix_error.hpp"
@@ -71,11 +72,24 @@ class progress_display {
   std::chrono::steady_clock::time_point last_shown_ = std::chrono::steady_clock::now();
 };
 
+/// Sends a serialized BackupRequest to `node`. See backup::transport::call.
+result<std::string> call_over_http(const cluster_config& config, const std::string& node,
+                                   std::string request, bool is_probe) {
+  auto response = call_node(config, *config.find_node(node),
+                            {"POST", std::string{backup::api_path}, std::move(request)},
+                            is_probe ? config.timing.request_timeout
+                                     : backup::step_timeout(config.timing) + event_loop_grace);
+  if (!response) return response.error();
+  if (response->status == 200) return std::move(response->body);
+  const bool is_refused = response->status == 401 || response->status == 403;
+  return failure{is_refused ? errc::invalid_config : errc::unreachable, response->body};
+}
+
 backup::transport http_transport(const cluster_config& config, const std::string& preferred) {
   backup::transport nodes{
       {},
       [&config](const std::string& node, std::string request, bool is_probe) {
-        return backup::call_over_http(config, node, std::move(request), is_probe);
+        return call_over_http(config, node, std::move(request), is_probe);
       },
       [](std::chrono::milliseconds delay) { ::poll(nullptr, 0, static_cast<int>(delay.count())); }};
   for (const auto* each : admin_nodes(config))

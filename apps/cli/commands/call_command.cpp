@@ -1,5 +1,5 @@
-#include "actors/http/admin_client.hpp"
 #include "actors/node/program.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/net/http/entity_path.hpp"
 

@@ -5,7 +5,7 @@
 #include <understudy/app.hpp>
 
 #include "apps/cli/commands/common.hpp"
-#include "runtime/cluster/cluster_view.hpp"
+#include "apps/cli/commands/discovery.hpp"
 #include "runtime/net/http/message.hpp"
 
 #include <cstdint>
@@ -70,16 +70,6 @@ struct losses_options {
   std::vector<std::string> entries;
 };
 
-struct members_options {
-  std::string action = "list";  ///< One of list, add, promote and remove.
-  std::string service;          ///< May be empty if only one service is replicated.
-  std::string node;
-  /// For `add`, the new member's address. Empty selects the address in the configuration file.
-  std::string address;
-  bool witness = false;                         ///< For `add`, makes the new member a witness.
-  std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
-};
-
 struct nodes_options {
   std::string action = "list";  ///< One of list, drain, undrain and remove.
   std::string name;             ///< The node to change.
@@ -109,8 +99,8 @@ int run_nodes(const app_factory& make_app, const cluster_config& config,
 int run_cluster(const cluster_config& config, const logging_options& log);
 
 /// Prints the status of every node. Returns exit_failed if no node is reachable or a service is
-/// unavailable. `view` has no nodes if no node has returned its cluster view.
-int show_status(const cluster_config& config, const view_ptr& view, const status_options& options);
+/// unavailable.
+int show_status(const discovered_cluster& found, const status_options& options);
 
 /// Lists the nodes and moves, or drains, undrains or removes a node. Returns exit_failed if the
 /// controller has rejected the command or has not replied.
@@ -125,10 +115,6 @@ int list_losses(const app& application, const losses_options& options);
 int replay_losses(const app& application, const cluster_config& config,
                   const losses_options& options);
 
-/// Lists or changes the members of a replicated service. Returns exit_failed if a listed group has
-/// no leader, or if the change is not known to be committed.
-int run_members_command(const cluster_config& config, const members_options& options);
-
 /// Makes a stopped node the only member of the cluster, or of the groups that have lost their
 /// majority, after printing what is lost and asking for confirmation.
 int run_recover_command(const app& application, const cluster_config& config,
@@ -136,7 +122,7 @@ int run_recover_command(const app& application, const cluster_config& config,
 
 /// Transfers leadership to `options.node`. Returns exit_failed if that node does not become the
 /// leader.
-int transfer_leadership(const cluster_config& config, lead_options options);
+int transfer_leadership(const discovered_cluster& found, lead_options options);
 
 /// Sends one JSON request to a service or an entity, or reads an entity, and prints the reply.
 /// `words` are the positional arguments of `call`.

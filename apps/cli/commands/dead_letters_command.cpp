@@ -1,6 +1,6 @@
 // The subcommand `dead-letters`: lists, replays and discards the messages that have failed.
 
-#include "actors/http/admin_client.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 

@@ -1,8 +1,7 @@
 #include "apps/cli/commands/discovery.hpp"
 
-#include "actors/http/admin_client.hpp"
 #include "actors/http/nodes_api.hpp"
-#include "actors/status/cluster_health.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -15,7 +14,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -72,10 +71,12 @@ const seed_response* choose_view(const std::vector<seed_response>& answers) {
   return is_tied ? nullptr : &*best;
 }
 
-/// Replaces the nodes of `config` by the nodes of `view`. A seed keeps the address at which the
-/// seed has responded, because the operator's machine may reach a node only through a tunnel.
-discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config,
+/// Replaces the nodes of `config` by the nodes of the `chosen` view. A seed keeps the address at
+/// which the seed has responded, because the operator's machine may reach a node only through a
+/// tunnel.
+discovered_cluster with_nodes_of(const seed_response& chosen, cluster_config config,
                                  const std::vector<seed_response>& answers) {
+  const auto& view = chosen.view;
   const auto tls = config.uses_tls() ? config.nodes.front().tls : "";
   std::vector<node_config> nodes;
   for (const auto& each : view.nodes) {
@@ -100,7 +101,7 @@ discovered_cluster with_nodes_of(const cluster_view& view, cluster_config config
     return std::ranges::find(config.nodes, each.name, &node_config::name) - config.nodes.begin();
   });
   if (!nodes.empty()) config.nodes = std::move(nodes);
-  return {std::move(config), std::make_shared<const cluster_view>(view)};
+  return {std::move(config), std::make_shared<const cluster_view>(view), chosen.seed.name};
 }
 
 }  // namespace
@@ -119,9 +120,7 @@ discovered_cluster discover_cluster(cluster_config config) {
     if (auto answer = each.get()) answers.push_back(std::move(*answer));
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
-  if (!is_elastic(chosen->view))
-    return {std::move(config), std::make_shared<const cluster_view>(chosen->view)};
-  return with_nodes_of(chosen->view, std::move(config), answers);
+  return with_nodes_of(*chosen, std::move(config), answers);
 }
 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
@@ -146,7 +145,7 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
     if (!received) return received.error();
     config = std::move(*received);
   }
-  auto cluster = with_nodes_of(found.view, std::move(config), {found});
+  auto cluster = with_nodes_of(found, std::move(config), {found});
   // The operator's machine may reach only this node.
   std::stable_partition(cluster.config.nodes.begin(), cluster.config.nodes.end(),
                         [&](const node_config& each) { return each.name == found.seed.name; });

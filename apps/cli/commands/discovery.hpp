@@ -13,6 +13,8 @@ struct discovered_cluster {
   cluster_config config;
   /// Has no nodes if no seed has returned a view. `config` then has the nodes of the file.
   view_ptr view = std::make_shared<const cluster_view>();
+  /// The node that has returned `view`, or an empty string.
+  std::string contact = {};
 };
 
 /// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the

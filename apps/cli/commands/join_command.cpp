@@ -2,25 +2,26 @@
 
 #include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/join_rules.hpp"
-#include "actors/http/admin_client.hpp"
 #include "actors/http/token_api.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/toml_file.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/net/join/join_client.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/users/user_table.hpp"
 
-#include <nlohmann/json.hpp>
-
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
+
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -204,20 +205,23 @@ std::string find_authority_directory(const cluster_config& file) {
 /// Returns the token, or the cluster's reason. Sends the authority in `directory`, unless empty.
 result<std::string> request_token(const cluster_config& cluster, const token_options& options,
                                   const std::string& directory) {
-  nlohmann::json body{{"valid_seconds", options.valid_seconds}, {"replaces", options.replaces}};
-  if (!directory.empty()) {
-    const auto authority = read_authority(directory);
-    if (!authority) return authority.error();
-    body["authority"] = *authority;
-  }
+  const auto authority = directory.empty() ? std::string{} : read_authority(directory);
+  if (!authority) return authority.error();
+  const auto body = make_json<message::TokenRequest>([&](auto out) {
+    out.setValidSeconds(options.valid_seconds);
+    out.setReplaces(options.replaces);
+    out.setAuthority(*authority);
+  });
   auto response =
-      call_first_reachable(cluster, admin_nodes(cluster),
-                           {"POST", std::string{tokens_path}, body.dump()}, call_timeout(cluster));
+      call_first_reachable(cluster, admin_nodes(cluster), {"POST", std::string{tokens_path}, body},
+                           call_timeout(cluster));
   if (!response) return response.error();
-  const auto reply = nlohmann::json::parse(response->body, nullptr, false);
-  if (!reply.is_object()) return failure{errc::invalid_input, response->body};
-  if (response->status == 200) return reply.value("token", "");
-  return failure{errc::invalid_input, reply.value("error", response->body)};
+  if (response->status != 200) return failure{errc::invalid_input, explanation_in(*response)};
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::TokenReply>();
+  if (auto read = from_json(response->body, reply, unknown_fields::skip); !read)
+    return read.error();
+  return std::string{reply.getToken().cStr()};
 }
 
 }  // namespace
@@ -225,6 +229,7 @@ result<std::string> request_token(const cluster_config& cluster, const token_opt
 result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
   if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
   own_settings own{name, options.node_keys, options.cluster, options.users};
+  own.is_witness = options.is_witness;
   for (const auto& each : options.seeds) {
     const auto seed = parse_endpoint(each);
     if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};

@@ -19,6 +19,7 @@ struct join_options {
   std::string users;
   std::string token_file;
   bool replaces = false;
+  bool is_witness = false;
   int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
 };
 

@@ -1,5 +1,5 @@
-#include "actors/http/admin_client.hpp"
-#include "actors/status/cluster_status.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
@@ -9,6 +9,8 @@
 #include <algorithm>
 #include <cstdio>
 #include <map>
+
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -39,25 +41,23 @@ result<std::string> request_transfer(const cluster_config& config, const lead_op
                                      const std::string& from) {
   const auto* leader = config.find_node(from);
   if (leader == nullptr)
-    return failure{errc::not_found, from + " is the leader but is not listed in " + config.file +
-                                        "; use a configuration file that lists this node"};
-  http_request request{"POST", "/api/v1/leaders/" + options.service,
-                       "{\"node\":" + to_json(options.node) + "}"};
+    return failure{errc::not_found,
+                   from + " is the leader, but has just joined; repeat the command"};
+  http_request request{
+      "POST", "/api/v1/leaders/" + options.service,
+      make_json<message::LeaderTransferRequest>([&](auto out) { out.setNode(options.node); })};
   if (options.partition) request.query.emplace("partition", std::to_string(*options.partition));
   auto response = call_node(config, *leader, request, call_timeout(config));
   if (!response) return response.error();
-  capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::LeaderTransferReply>();
-  const bool parsed{from_json(response->body, reply)};
-  const auto text = parsed ? std::string{reply.asReader().getText()} : response->body;
-  if (!parsed || response->status != 200)
-    return failure{errc::invalid_input, from + " responded: " + text};
+  const auto text = explanation_in(*response);
+  if (response->status != 200) return failure{errc::invalid_input, from + " responded: " + text};
   return text;
 }
 
 }  // namespace
 
-int transfer_leadership(const cluster_config& config, lead_options options) {
+int transfer_leadership(const discovered_cluster& found, lead_options options) {
+  const auto& config = found.config;
   if (options.service.empty()) {
     if (config.services.size() != 1) return usage_error("name the service: --service NAME");
     options.service = config.services.front().name;
@@ -72,19 +72,17 @@ int transfer_leadership(const cluster_config& config, lead_options options) {
     return usage_error(options.service + " has partitions 0 to " + std::to_string(count - 1));
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
-  collect_cluster_status(config, cluster);
+  collect_cluster_status(found, cluster);
   if (const auto reason = total_failure_of(cluster.asReader()); !reason.empty())
     report_failure(reason);
-  if (const auto reason =
-          validate_node_name(config, cluster.asReader(), options.service, options.node);
-      !reason.empty())
-    return usage_error(reason);
+  if (config.find_node(options.node) == nullptr)
+    return usage_error("there is no node " + options.node + "; `nodes list` shows the names");
   std::uint64_t epoch = 0;
   auto leaders = current_leaders(cluster.asReader(), options, count, epoch);
   if (!leaders) return report_failure(leaders.error().text);
-  // With several partitions, the target also receives the request if its address is known, so that
-  // the partitions already on the target stay there.
-  if (count == 1 || config.find_node(options.node) == nullptr) leaders->erase(options.node);
+  // With several partitions, the target also receives the request, so that the partitions already
+  // on the target stay there.
+  if (count == 1) leaders->erase(options.node);
   if (leaders->empty()) {
     std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(),
                 options.service.c_str(), static_cast<unsigned long long>(epoch));

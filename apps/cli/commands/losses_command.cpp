@@ -1,6 +1,7 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
@@ -11,6 +12,8 @@
 #include <ctime>
 #include <utility>
 
+#include "actors/http/api.capnp.h"
+
 namespace understudy {
 
 namespace {
@@ -20,35 +23,37 @@ std::string format_time(std::int64_t wall_ms) {
   return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(seconds));
 }
 
-std::string json_of(const listed_loss& entry) {
-  capnp::MallocMessageBuilder arena;
-  auto encoded = arena.initRoot<message::Loss>();
-  fill(encoded, entry.record);
-  encoded.disownBody();
-  const auto body = decode_request(entry).json;
-  std::string keys;
-  for (const auto& key : entry.display_keys)
-    keys.append(keys.empty() ? "" : ",").append(to_json(key));
-  return fmt::format(
-      "{{\"state\":{},\"copy\":{},\"request\":{{\"type\":{},\"body\":{}}},\"keys\":[{}],\"loss\":{}"
-      "}}",
-      to_json(to_string(entry.state)), entry.is_copy(), to_json(decode_request(entry).name),
-      body.empty() ? "null" : body, keys,
-      to_json(capnp::DynamicStruct::Reader{encoded.asReader()}));
+void write_loss(message::LossList::Entry::Builder out, const listed_loss& entry) {
+  out.setState(std::string{to_string(entry.state)});
+  out.setCopy(entry.is_copy());
+  const auto request = decode_request(entry);
+  out.getRequest().setType(request.name);
+  out.getRequest().setBody(request.json.empty() ? "null" : request.json);
+  write_names(entry.display_keys, out.initKeys(static_cast<unsigned>(entry.display_keys.size())));
+  fill(out.initLoss(), entry.record);
+  out.getLoss().disownBody();
+}
+
+void write_loss_list(message::LossList::Builder out, const loss_list& list) {
+  for (unsigned i = 0; auto each : out.initLosses(static_cast<unsigned>(list.losses.size())))
+    write_loss(each, list.losses[i++]);
+  std::size_t count = 0;
+  for (const auto& each : list.write_conflicts) count += each.list.records.size();
+  auto listed = out.initWriteConflicts(static_cast<unsigned>(count));
+  for (unsigned i = 0; const auto& [service, conflicts] : list.write_conflicts)
+    for (const auto& each : conflicts.records) {
+      auto conflict = listed[i++];
+      conflict.setService(service);
+      conflict.setKey(each.key);
+      conflict.setConflicts(each.conflicts);
+      conflict.setUnresolved(each.unresolved);
+    }
+  out.setDropped(list.dropped);
+  out.setUnreadableBytes(list.unreadable_bytes);
 }
 
 void print_json(const loss_list& list) {
-  fmt::print("{{\"losses\":[");
-  for (std::size_t i = 0; i < list.losses.size(); ++i)
-    fmt::print("{}{}", i == 0 ? "\n" : ",\n", json_of(list.losses[i]));
-  fmt::print("],\"write_conflicts\":[");
-  bool first = true;
-  for (const auto& [service, conflicts] : list.write_conflicts)
-    for (const auto& each : conflicts.records)
-      fmt::print("{}{{\"service\":{},\"key\":{},\"conflicts\":{},\"unresolved\":{}}}",
-                 std::exchange(first, false) ? "\n" : ",\n", to_json(service), to_json(each.key),
-                 each.conflicts, each.unresolved);
-  fmt::print("],\"dropped\":{},\"unreadable_bytes\":{}}}\n", list.dropped, list.unreadable_bytes);
+  fmt::print("{}\n", make_json<message::LossList>([&](auto out) { write_loss_list(out, list); }));
 }
 
 void print_conflicts(const loss_list::service_conflicts& entry) {

@@ -114,15 +114,15 @@ status name_waiter::serve_probes() {
 }
 
 http_response name_waiter::respond(const http_request& request) const {
-  if (request.path == "/healthz") return {200, R"({"status":"starting"})"};
+  if (request.path == "/healthz") return http_status(200, "starting");
   std::lock_guard lock{mutex_};
   // The reason contains addresses, and the node cannot check logins yet.
   const bool has_users = !config_.users.empty() || config_.uses_published_users;
   const std::string reason = has_users ? "the node is starting; see the node's log" : reason_;
-  if (request.method == "GET") return error_response(503, reason);
+  if (request.method == "GET") return http_error(503, reason);
   // The reason tells a client that the request was not executed, and that another node may serve
   // it.
-  return failure_response(503, "rejected", "stopping", reason);
+  return http_failure(503, "rejected", "stopping", reason);
 }
 
 }  // namespace understudy

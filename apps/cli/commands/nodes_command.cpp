@@ -1,7 +1,8 @@
-#include "actors/http/admin_client.hpp"
+#include "actors/http/dashboard_api.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "actors/status/cluster_health.hpp"
 #include "actors/status/verdict.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
@@ -12,7 +13,7 @@
 #include <algorithm>
 #include <thread>
 
-#include "actors/status/cluster_status.capnp.h"
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -33,30 +34,20 @@ std::vector<const node_config*> contacts_of(const cluster_config& config, const 
   return nodes;
 }
 
-/// Returns the explanation in the JSON body of an error response.
-std::string explanation_in(const http_response& response) {
-  if (response.status == 401)
-    return "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a user's "
-           "secret";
-  capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::NodeCommandReply>();
-  const bool has_text = from_json(response.body, reply, unknown_fields::skip) && reply.hasText();
-  return has_text ? reply.getText().cStr() : "the node responded with " + response.body;
-}
-
 failure no_node_responds(const failure& cause) {
   return {cause.code,
           "no node responds (" + cause.text +
               "); start a node, or pass the admin address of a running node to --admin"};
 }
 
-/// Fetches the list from the first of `nodes` that responds, and moves that node to the front.
-status fetch_node_list(const cluster_config& config, std::vector<const node_config*>& nodes,
-                       node_list::Builder out) {
+/// Fetches the status document from the first of `nodes` that responds, and moves that node to the
+/// front.
+status fetch_document(const cluster_config& config, std::vector<const node_config*>& nodes,
+                      message::ClusterStatus::Builder out) {
   failure last{errc::unreachable, config.file + ": no node has an admin address"};
   for (auto it = nodes.begin(); it != nodes.end(); ++it) {
     auto response =
-        call_node(config, **it, {"GET", std::string{nodes_path}, ""}, node_list_timeout);
+        call_node(config, **it, {"GET", std::string{cluster_path}, ""}, node_list_timeout);
     if (response && response->status == 200) {
       std::rotate(nodes.begin(), it, it + 1);
       return from_json(response->body, out, unknown_fields::skip);
@@ -109,7 +100,8 @@ void print_node_list(node_list::Reader list) {
       {"NODE", "STATE", "MEMBERSHIP", "ZONE", "ADDRESS", "REPLICAS", "LEADERS", "METADATA"}};
   for (const auto each : list.getNodes())
     rows.push_back({each.getName(), each.getState(), each.getMembership(), or_dash(each.getZone()),
-                    or_dash(each.getAddress()), std::to_string(each.getReplicas()),
+                    or_dash(each.getAddress()),
+                    std::to_string(each.getReplicas()) + (each.getWitness() ? " (witness)" : ""),
                     std::to_string(each.getLeaders()), each.getInMetadataGroup() ? "yes" : "-"});
   print(rows);
   print_moves(list);
@@ -120,11 +112,12 @@ void print_node_list(node_list::Reader list) {
 
 int list_nodes(const cluster_config& config, bool json) {
   capnp::MallocMessageBuilder arena;
-  auto list = arena.initRoot<node_list>();
+  auto cluster = arena.initRoot<message::ClusterStatus>();
   auto nodes = admin_nodes(config);
-  if (const auto fetched = fetch_node_list(config, nodes, list); !fetched)
+  if (const auto fetched = fetch_document(config, nodes, cluster); !fetched)
     return report_failure(fetched.error().text);
-  json ? fmt::print("{}\n", to_json(list.asReader())) : print_node_list(list);
+  const auto list = cluster.asReader().getMembership();
+  json ? fmt::print("{}\n", to_json_document(list)) : print_node_list(list);
   return exit_ok;
 }
 
@@ -162,8 +155,9 @@ class departure_watcher {
     for (unsigned failures = 0;; std::this_thread::sleep_for(progress_interval)) {
       std::fflush(stdout);
       capnp::MallocMessageBuilder arena;
-      auto list = arena.initRoot<node_list>();
-      const auto fetched = fetch_node_list(config_, nodes_, list);
+      auto cluster = arena.initRoot<message::ClusterStatus>();
+      const auto fetched = fetch_document(config_, nodes_, cluster);
+      const auto list = cluster.asReader().getMembership();
       if (fetched && list.getViewVersion() >= version_) {
         failures = 0;
         if (const auto code = examine(list)) return *code;

@@ -1,7 +1,7 @@
 #include "actors/cluster/forced_recovery.hpp"
 #include "actors/cluster/lost_nodes_recovery.hpp"
-#include "actors/http/admin_client.hpp"
-#include "actors/status/cluster_status.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/posix/live_disk.hpp"
@@ -133,10 +133,8 @@ int recover_without_lost_nodes(const cluster_config& config, stopped_node node,
 
 }  // namespace
 
-int run_recover_command(const app& application, const cluster_config& file_config,
+int run_recover_command(const app& application, const cluster_config& config,
                         const recover_options& options) {
-  auto config = file_config;
-  config.has_metadata_group = true;
   const auto* node = config.find_node(options.node);
   if (node == nullptr)
     return usage_error(unknown_node_message(config, options.node) +

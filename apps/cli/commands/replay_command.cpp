@@ -1,5 +1,5 @@
-#include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/loss_list.hpp"
 #include "apps/cli/commands/table.hpp"

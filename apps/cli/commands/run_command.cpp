@@ -159,7 +159,7 @@ result<bool> node_runner::prepare(const node_config& node) {
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());
   if (!resolved || !*resolved) return resolved;
-  if (!options.local && config_.has_metadata_group && config_.nodes.size() == 1) {
+  if (!options.local && config_.nodes.size() == 1) {
     const auto found = find_grown_cluster(config_, node, shutdown_.signal_descriptor());
     if (!found) return found.error();
     if (shutdown_.is_cancelled_within({})) return false;
@@ -231,6 +231,8 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
     if (service.addresses && options.processes > 1)
       return usage_error("the virtual addresses of " + service.name +
                          " need one process per network interface; run without --processes");
+  if (options.processes > 1 && config.find_node(options.node)->is_witness)
+    return usage_error("a witness stores no records and needs one process; omit --processes");
   node_runner runner{assemble, config, options};
   for (const auto& node : config.nodes) {
     if (!options.node.empty() && node.name != options.node) continue;
@@ -241,10 +243,8 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
   return runner.run();
 }
 
-int run_nodes(const app_factory& make_app, const cluster_config& file_config,
+int run_nodes(const app_factory& make_app, const cluster_config& config,
               const run_options& options) {
-  auto config = file_config;
-  config.has_metadata_group = true;
   const auto assemble = [&](const node_config& node) {
     return std::make_unique<app_assembly>(make_app(), config, node, options);
   };

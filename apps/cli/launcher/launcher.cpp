@@ -1,7 +1,7 @@
 #include "apps/cli/launcher/launcher.hpp"
 
-#include "actors/http/admin_client.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/posix/live_disk.hpp"
@@ -70,7 +70,7 @@ int run_cluster(const cluster_config& config, const logging_options& log) {
     plan.banner.push_back(describe_endpoints(config, node));
   }
   if (const auto nodes = admin_nodes(config, {}); !nodes.empty())
-    plan.dashboard_url = dashboard_url(config, *nodes.front());
+    plan.dashboard_url = dashboard_url(*nodes.front(), config.uses_tls());
   return launcher{std::move(plan)}.run();
 }
 

@@ -6,6 +6,8 @@
 /// the clock, the network and the disk only through replaceable interfaces (the node's `ports`), so
 /// the same actor runs in production and in the simulator.
 
+#include <understudy/error.hpp>
+
 #include "messages/frame.hpp"     // IWYU pragma: export
 #include "messages/handlers.hpp"  // IWYU pragma: export
 #include "messages/ids.hpp"       // IWYU pragma: export
@@ -22,6 +24,7 @@
 #include "runtime/ports/random.hpp"         // IWYU pragma: export
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,6 +32,15 @@
 #include <utility>
 
 namespace understudy {
+
+/// The reply that node_actor::ask() passes to its callback.
+template <class Body>
+struct ask_reply {
+  /// The reply's body, which is valid only during the callback.
+  typename Body::Reader body;
+  /// The whole reply, for a callback that needs the sender, or keeps the reply.
+  frame message;
+};
 
 /// A CAF actor with access to its node's clock, network and actor registry.
 ///
@@ -92,6 +104,34 @@ class node_actor : public loop_actor {
                                                  std::forward<Fill>(fill), words_hint));
   }
 
+  /// Sends a frame of type `Request` to the actor `to`, and passes the first reply of type `Reply`
+  /// to `on_reply`. The receiver replies with send_frame() to sender::reply_address(), which
+  /// differs for each request, so neither message needs a field that identifies the request.
+  /// @param timeout how long to wait for the reply. A later reply is dropped.
+  /// @param fill a function `fill(Request::Builder)` that writes the request.
+  /// @param on_reply a function `on_reply(const result<ask_reply<Reply>>&)`, which runs in this
+  ///   actor after ask() has returned, unless the actor terminates first. The error is that of
+  ///   send_frame() if the request was not sent, or `errc::timed_out`. If reading a malformed reply
+  ///   throws kj::Exception, the function runs again with `errc::corrupted`.
+  /// @returns the request. To repeat the request, or to reach further nodes, pass this frame to
+  ///   node_context::send().
+  template <class Request, class Reply, class Fill, class OnReply>
+  frame ask(const understudy::address& to, duration timeout, Fill&& fill, OnReply on_reply) {
+    const understudy::address from{node_->id, next_reply_key()};
+    auto request = make_frame<Request>({0, from, to.actor, {}}, std::forward<Fill>(fill), 32);
+    send_request(to.node, request, timeout,
+                 {capnp::typeId<Reply>(), [on_reply](const result<frame>& received) {
+                    using outcome = result<ask_reply<Reply>>;
+                    if (!received) return on_reply(outcome{received.error()});
+                    opened_frame opened{*received};
+                    on_reply(outcome{ask_reply<Reply>{opened.body<Reply>(), *received}});
+                  }});
+    return request;
+  }
+
+  /// Returns the number of calls of ask() that wait for a reply.
+  std::size_t pending_asks() const { return requests_.size(); }
+
   /// Returns the key that identifies this actor as the sender of its frames. Returns none until
   /// register_as() or set_sender_key() is called.
   actor_key key() const { return key_; }
@@ -139,7 +179,15 @@ class node_actor : public loop_actor {
   void receive(const frame& f) final;
 
  private:
+  struct pending_ask {
+    std::uint64_t reply_type = 0;
+    std::function<void(const result<frame>&)> on_reply;
+  };
+
   caf::error on_exception(const std::exception_ptr& thrown);
+  actor_key next_reply_key();
+  void send_request(node_id to, const frame& request, duration timeout, pending_ask pending);
+  void finish_request(actor_key reply_key, const result<frame>& outcome);
 
   node_ptr node_;
   actor_key key_;
@@ -150,6 +198,9 @@ class node_actor : public loop_actor {
   dispatch_table previous_table_;
   /// Receives the frames whose type has no handler in `table_`. Must not call serve().
   std::function<void(const frame&)> fallback_;
+  /// The requests of ask(), by the key under which this actor is registered for the reply.
+  std::map<actor_key, pending_ask> requests_;
+  actor_key last_reply_key_;
 };
 
 /// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short

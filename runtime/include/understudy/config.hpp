@@ -78,6 +78,9 @@ struct node_config {
   std::string host = {};
   /// The node's share of the replicas, relative to the other nodes: 1 to 1,000.
   std::uint32_t weight = 1;
+  /// True if the node enters the cluster as a witness, which votes but stores no records. Set by
+  /// the services' key `witnesses`, or by `run --join --witness`.
+  bool is_witness = false;
 };
 
 /// How clients reach a service after a node fails (the key `failover`).
@@ -127,9 +130,6 @@ struct service_config {
   /// Leaderless only: if true, the client sends each write to all replicas and counts the
   /// acknowledgements itself (`coordinator = "client"`).
   bool client_coordinated = false;
-  /// The names of the nodes that vote but store no records. Applies only when the group is
-  /// bootstrapped.
-  std::vector<std::string> witnesses = {};
   /// The virtual IP addresses that move with the leader. Set only with active-passive failover.
   std::optional<address_config> addresses = {};
 };
@@ -206,9 +206,6 @@ struct cluster_config {
   move_config moves = {};
   /// The file's settings without the `[[node]]` tables, as TOML text. Joining nodes receive them.
   std::string shared_settings = {};
-  /// True if the nodes run the metadata group, which lets nodes join and leave. False only in
-  /// simulations of a fixed set of nodes.
-  bool has_metadata_group = false;
   /// True if the local node has received this configuration from the cluster that it has joined.
   bool is_received = false;
   /// True if the local node has no users file, and checks logins against the users that the other

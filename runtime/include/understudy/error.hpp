@@ -26,6 +26,7 @@ enum class errc : unsigned char {
   /// The configuration is invalid.
   invalid_config,
   invalid_input,  ///< The input is malformed. The error text gives the position.
+  timed_out,      ///< A request was sent, and its reply has not arrived in time.
 };
 /// Returns the name of the enumerator, such as "disk_full".
 std::string to_string(errc code);

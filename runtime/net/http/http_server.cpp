@@ -45,9 +45,9 @@ struct http_settings {
   }
 };
 
-/// Returns the rejection of a request that exceeds a limit. `text` must need no JSON escapes.
+/// Returns the rejection of a request that exceeds a limit.
 http_response overloaded_response(const std::string& text) {
-  return {503, R"({"outcome":"rejected","reason":"overloaded","text":")" + text + "\"}"};
+  return http_failure(503, "rejected", "overloaded", text);
 }
 
 kj::Duration to_kj_duration(std::chrono::milliseconds time) {
@@ -250,9 +250,7 @@ class http_connection_table {
   std::optional<http_response> claim_share(handle connection, const std::string& name,
                                            user_role role, bool is_stream) {
     auto acquired = (is_stream ? stream_shares_ : connection_shares_).acquire(name, role);
-    if (!acquired)
-      return http_response{503, R"({"outcome":"rejected","reason":"overloaded","text":")" +
-                                    acquired.error().text + "\"}"};
+    if (!acquired) return overloaded_response(acquired.error().text);
     connection->share = std::move(*acquired);
     return std::nullopt;
   }

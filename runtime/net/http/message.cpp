@@ -1,5 +1,6 @@
 #include "runtime/net/http/message.hpp"
 
+#include "runtime/json/json.hpp"
 #include "runtime/net/http/kj_support.hpp"
 
 #include <kj/compat/http.h>
@@ -8,6 +9,8 @@
 #include <algorithm>
 #include <array>
 #include <utility>
+
+#include "messages/http.capnp.h"
 
 namespace understudy {
 
@@ -32,7 +35,24 @@ bool equals_ignoring_case(std::string_view a, std::string_view b) {
 }
 
 http_response http_error(int status, std::string_view text) {
-  return {status, "{\"error\":\"" + std::string{text} + "\"}"};
+  return {status,
+          make_json<message::HttpError>([&](auto out) { out.setError(std::string{text}); })};
+}
+
+http_response http_failure(int status, const char* outcome, const std::string& reason,
+                           std::string_view text) {
+  return {status, make_json<message::HttpOutcome>([&](auto out) {
+            out.setOutcome(outcome);
+            out.setReason(reason);
+            out.setText(std::string{text});
+          })};
+}
+
+http_response http_status(int status, const char* word, const std::string& warning) {
+  return {status, make_json<message::HttpStatus>([&](auto out) {
+            out.setStatus(word);
+            if (!warning.empty()) out.setWarning(warning);
+          })};
 }
 
 bool is_open_to_all(const http_request& request) {
@@ -42,9 +62,7 @@ bool is_open_to_all(const http_request& request) {
 bool is_service_request(const http_request& request) {
   constexpr std::string_view prefix = "/api/v1/services/";
   const std::string_view path = request.path;
-  if (!path.starts_with(prefix)) return false;
-  const auto slash = path.find('/', prefix.size());
-  return slash != std::string_view::npos && path.substr(slash) != "/members";
+  return path.starts_with(prefix) && path.find('/', prefix.size()) != std::string_view::npos;
 }
 
 http_headers login_challenge() {

@@ -45,8 +45,13 @@ struct http_response {
   http_headers headers = {};  ///< Additional response headers.
 };
 
-/// Returns a response with the body {"error":"TEXT"}. `text` must need no JSON escapes.
+/// Returns a response with the body {"error":"TEXT"}.
 http_response http_error(int status, std::string_view text);
+/// Returns a response with a message::HttpOutcome. `outcome` is "rejected" or "unknown".
+http_response http_failure(int status, const char* outcome, const std::string& reason,
+                           std::string_view text);
+/// Returns a response with the body {"status":"WORD"}, and with `warning` unless that is empty.
+http_response http_status(int status, const char* word, const std::string& warning = {});
 
 /// Returns true for the health probes, which are the only requests that never need a login.
 bool is_open_to_all(const http_request& request);

@@ -134,12 +134,7 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
   if (request.getIsPreview()) return current;
   if (const auto reached = dial_back(self, request, cancel); !reached) return reached.error();
   return call_controller(
-      self,
-      [&](message::ClusterCommand::Builder command) {
-        command.setJoin(join);
-        command.getJoin().setIsManual(false);
-      },
-      cancel);
+      self, [&](message::ClusterCommand::Builder command) { command.setJoin(join); }, cancel);
 }
 
 frame make_join_reply(const node_context& self, const result<granted_join>& outcome) {

@@ -72,7 +72,7 @@ enum class fault_kind : std::uint8_t {
   foreign_cluster,
   // -- Memory faults, applied to each of `nodes`.
   full_memory,  ///< The node reaches its memory limit once its records take `amount` bytes.
-  // -- Changes of the set of nodes, which only an elastic simulated_cluster plays.
+  // -- Changes of the set of nodes, which only a simulated_cluster plays.
   join,    ///< The new nodes `nodes` join the cluster.
   remove,  ///< The operator removes `nodes` from the cluster.
 };

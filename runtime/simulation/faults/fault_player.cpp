@@ -217,7 +217,7 @@ void validate_fault(world& sim, const fault& f) {
   const auto& traits = traits_of(f.kind);
   if (changes_nodes(f.kind))
     sim.fail(
-        "only the explicit faults of a simulated_cluster with `elastic = true` can change the "
+        "only the explicit faults of a simulated_cluster can change the "
         "nodes: " +
         to_string(f));
   if (f.nodes.size() < traits.nodes_min) sim.fail("fault names too few nodes: " + to_string(f));

@@ -4,8 +4,8 @@
 
 #include "actors/cluster/forced_recovery.hpp"
 #include "actors/node/program.hpp"
-#include "actors/status/admin_actor.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <fmt/format.h>
@@ -43,7 +43,7 @@ class silent_log final : public log_sink {
 class doomed_cluster {
  public:
   explicit doomed_cluster(const cluster_options& options)
-      : config_(config_of(options)),
+      : config_(simulated_config("counter", options)),
         partitions_(options.partitions),
         world({.seed = options.seed}, make_program(program_, config_)) {
     for (int i = 1; i <= 3; ++i) EXPECT_EQ(add("a"), i);
@@ -61,21 +61,6 @@ class doomed_cluster {
       request.setAmount(amount);
     });
     return call.wait().done() ? call.reply().getValue() : -1;
-  }
-  /// Asks `node` to change the members of all partitions. Returns true if all changes are done.
-  bool change_members(const std::string& node, members_client::change_request change) {
-    change.service = "counter";
-    for (std::uint32_t i = 0; i < partitions_; ++i) {
-      change.partition = {i, partitions_};
-      const auto outcome = std::make_shared<std::optional<change_outcome>>();
-      world.node(node).call([&] {
-        post(world.node(node).context()->registry->find(admin_key()),
-             members_change_command{change, 2s, [outcome](const auto& got) { *outcome = got; }});
-      });
-      (void)world.run_until([&] { return outcome->has_value(); }, 5s);
-      if (!*outcome || (*outcome)->status != change_outcome::kind::done) return false;
-    }
-    return true;
   }
   void crash_all() {
     for (const auto& node : world.nodes()) world.node(node).crash();
@@ -102,13 +87,6 @@ class doomed_cluster {
   }
 
  private:
-  static cluster_config config_of(const cluster_options& options) {
-    auto config = simulated_config("counter", options);
-    for (const auto* name : {"a", "b", "c"})
-      if (config.find_node(name) == nullptr) config.nodes.emplace_back().name = name;
-    return config;
-  }
-
   const app program_ = single_service_app(counter_service)();
   const cluster_config config_;
   std::uint32_t partitions_;
@@ -127,7 +105,6 @@ class ForcedRecovery : public testing::TestWithParam<cluster_options> {
     options.seed = test_seed();
     return options;
   }
-  bool is_raft() const { return GetParam().replication == replication_pattern::leader_follower; }
 
   doomed_cluster run{seeded()};
 };
@@ -155,14 +132,7 @@ TEST_P(ForcedRecovery, StopsAReturningMajorityAndGrowsBackToThreeNodes) {
 
   run.world.node("a").start();
   for (const auto* node : {"b", "c"}) run.world.node(node).restart_empty();
-  run.world.run_for(3s);
-  for (const auto* node : {"b", "c"})
-    for (const auto action : {message::ConfChangeAction::ADD, message::ConfChangeAction::PROMOTE}) {
-      ASSERT_EQ(
-          run.change_members("a", {.service = {}, .action = action, .node = node, .address = {}}),
-          is_raft());
-      run.world.run_for(1s);
-    }
+  run.world.run_for(10s);
   run.world.node("a").crash();
   EXPECT_EQ(run.add("b"), 4);
 }
@@ -184,15 +154,11 @@ TEST(Recover, KeepsUncommittedWritesAndOverridesAnUncommittedConfiguration) {
   run.world.run_for(1s);
   ASSERT_EQ(run.add("a", 0), 3);
   auto& leader = run.world.node("a");
-  const members_client::change_request removal{.service = "counter",
-                                               .action = message::ConfChangeAction::REMOVE,
-                                               .node = "b",
-                                               .address = {}};
   leader.call([&] {
-    post(leader.context()->registry->find(admin_key()),
-         members_change_command{removal, 2s, [](const auto&) {}});
+    send_cluster_command(
+        *leader.context(), [](auto command) { command.setDrain("b"); }, [](auto) {});
   });
-  ASSERT_TRUE(run.world.run_until([&] { return leader.replicas()[0]->view().voters == 2; }, 1s));
+  ASSERT_TRUE(run.world.run_until([&] { return leader.replicas()[0]->view().voters == 2; }, 5s));
   run.world.node("c").crash();
   EXPECT_EQ(run.add("a", 10), -1);
   run.crash_all();

@@ -96,6 +96,21 @@ struct JoinRules : testing::Test {
   const peer& entry(const std::string& name) const { return *state.view.find(node_id_of(name)); }
 };
 
+TEST_F(JoinRules, AdmitAWitnessOnlyBesideEnoughReplicasThatStoreAllRecords) {
+  const auto witness = [](const std::string& name, const std::string& host = {}) {
+    return join_attempt{{.id = node_id_of(name), .name = name, .host = host, .is_witness = true}};
+  };
+  auto& group = state.view.placements["kv"] = {group_kind::raft, 2, "", {{}}};
+  EXPECT_THAT(join(witness("w")), HasSubstr("without the key `replicas`"));
+  group.replication_factor = 0;
+  EXPECT_THAT(join(witness("w", "a")), HasSubstr("omit --host"));
+  for (const auto* name : {"w", "x"}) EXPECT_EQ(join(witness(name)), "");
+  EXPECT_THAT(join(witness("y")), HasSubstr("most nodes would be witnesses"));
+  context.absent[node_id_of("w")] = 1000;
+  EXPECT_THAT(join({.node = node_at("w", ""), .id = 2, .replaces = true}),
+              HasSubstr("node w is a witness; pass --witness"));
+}
+
 TEST_F(JoinRules, AnswerARepeatedJoinAsDone) {
   ASSERT_EQ(join({}), "");
   EXPECT_EQ(state.view.nodes.at(1).name, "d");

@@ -456,7 +456,7 @@ class leased_cluster {
 
  private:
   static cluster_options options_of(std::size_t nodes, std::uint64_t seed) {
-    return {.nodes = nodes, .seed = seed, .replicas = nodes < 3 ? 0u : 3u, .elastic = true};
+    return {.nodes = nodes, .seed = seed, .replicas = nodes < 3 ? 0u : 3u};
   }
 
   node_program make_node_program(std::size_t nodes) {

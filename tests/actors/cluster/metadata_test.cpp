@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 simulated_cluster stateless_elastic_cluster(std::size_t nodes = 3,
                                             std::uint64_t seed = test_seed()) {
-  return {{.nodes = nodes, .seed = seed, .replication = replication_pattern::none, .elastic = true},
+  return {{.nodes = nodes, .seed = seed, .replication = replication_pattern::none},
           counter_service};
 }
 
@@ -108,7 +108,7 @@ TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   auto cluster = stateless_elastic_cluster(4);
   ASSERT_TRUE(cluster.wait_for_moves());
   const auto upgraded = make_program({.name = "counter", .services = {counter_service()}},
-                                     simulated_config("counter", {.replicas = 3, .elastic = true}));
+                                     simulated_config("counter", {.replicas = 3}));
   for (const auto& name : cluster.nodes()) {
     cluster.node(name).set_next_program(upgraded);
     cluster.node(name).upgrade();

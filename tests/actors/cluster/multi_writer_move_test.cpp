@@ -8,6 +8,7 @@
 #include "actors/node/program.hpp"
 #include "actors/partitions/partition_manager.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
+#include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <caf/actor_system.hpp>
@@ -108,9 +109,7 @@ class report_recorder final : public node_actor {
  public:
   report_recorder(caf::actor_config& config, node_ptr context,
                   std::shared_ptr<std::vector<move_report>> reports)
-      : node_actor(config, std::move(context)), reports_(std::move(reports)) {
-    register_as(view_agent_key());
-  }
+      : node_actor(config, std::move(context)), reports_(std::move(reports)) {}
 
  private:
   caf::behavior make_behavior() override {
@@ -124,23 +123,28 @@ class report_recorder final : public node_actor {
 /// A leaderless cluster with one partition on the first nodes. The test plays the controller.
 class scripted_cluster {
  private:
-  node_program recording_program(const cluster_options& options) const {
+  node_program recording_program(const cluster_options& options) {
     const auto program = make_program({.name = "counter", .services = {counter_service()}},
                                       simulated_config("counter", options));
-    return [program, reports = reports_](caf::actor_system& system, const node_ptr& node) {
+    return [this, program](caf::actor_system& system, const node_ptr& node) {
       auto root = program(system, node);
-      const auto recorder = system.spawn<report_recorder>(node, reports);
+      const auto recorder = system.spawn<report_recorder>(node, reports_);
+      recorders_[node->name] = caf::actor_cast<caf::weak_actor_ptr>(recorder);
       root->attach_functor([recorder] { kill_now(recorder); });
       return root;
     };
   }
 
   std::shared_ptr<std::vector<move_report>> reports_ = std::make_shared<std::vector<move_report>>();
+  std::map<std::string, caf::weak_actor_ptr> recorders_;
   cluster_view view_;
 
  public:
   explicit scripted_cluster(const cluster_options& options)
       : cluster{options, recording_program(options), "counter"} {
+    test::bypass_controller(cluster, [this](const std::string& name) {
+      return caf::actor_cast<caf::actor>(recorders_[name]);
+    });
     cluster.advance(1s);
     view_ = *cluster.node("a").context()->view();
   }
@@ -175,8 +179,7 @@ class scripted_cluster {
   /// Passes the newest view to `nodes`, or to all running nodes.
   void tell(const node_names& nodes = {}) {
     for (const auto& name : nodes.empty() ? cluster.nodes() : nodes)
-      if (const auto context = cluster.node(name).context())
-        cluster.node(name).call([&] { change_view(*context, view_); });
+      test::give_view(cluster.node(name), view_);
   }
 
   /// Copies the partition to d, and decides the switch from a to d without telling any node.
@@ -324,8 +327,7 @@ cluster_options elastic_options(replication_pattern pattern, std::size_t nodes,
           .replication = pattern,
           .replicas = replicas,
           .acknowledge = acknowledgement::quorum,
-          .configure = [](cluster_config& config) { config.moves.rebuild_after = 3s; },
-          .elastic = true};
+          .configure = [](cluster_config& config) { config.moves.rebuild_after = 3s; }};
 }
 
 const assignment& first_assignment(simulated_cluster& cluster) {

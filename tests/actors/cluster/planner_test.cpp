@@ -331,11 +331,23 @@ TEST(NodeRules, RefusesAtOnceToDrainTheOnlyNodeOfARequiredZone) {
   EXPECT_EQ(cluster.view.find(nth(2)), nullptr);
 }
 
+// Raft would never remove the second replica beside two witnesses, so such a move could not end.
+TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
+  planned_cluster cluster{5};
+  cluster.place("kv", {group_kind::raft, 0});
+  for (const std::size_t i : {2u, 3u}) cluster.view.nodes[i].is_witness = true;
+  cluster.view.placements["kv"].partitions = {{.replicas = {nth(0), nth(1), nth(2)}}};
+  EXPECT_EQ(cluster.view.nodes[1].id, nth(1));
+  cluster.view.nodes[1].membership = node_membership::draining;
+  for (const auto& each : plan_moves(cluster.view, {{nth(4), 1000}}).moves)
+    EXPECT_TRUE(each.group != "kv" || each.remove.is_none());
+}
+
 TEST(NodeRules, KeepsALeaderAndOneNode) {
   planned_cluster cluster{3};
   cluster.place("kv", {group_kind::raft, 0});
   EXPECT_NE(cluster.set(7, node_membership::draining).find("no node \"n007\""), std::string::npos);
-  cluster.context.witnesses["kv"] = {"n002"};
+  cluster.view.nodes[2].is_witness = true;
   EXPECT_NE(cluster.set(0, node_membership::draining).find("be witnesses"), std::string::npos);
   cluster.view.priorities[nth(1)] = 0;
   EXPECT_NE(cluster.set(0, node_membership::draining).find("no leader"), std::string::npos);

@@ -1,13 +1,13 @@
 // Tests the moves of leader-follower replicas: the pure rules, and simulated clusters under load.
 #include <understudy/testing.hpp>
 
-#include "actors/cluster/manual_join.hpp"
 #include "actors/cluster/move_steps.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/checkers/linearizability.hpp"
+#include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
@@ -38,12 +38,11 @@ std::vector<node_id> ids(std::string_view letters) {
 
 /// Returns a configuration at index 10. Each letter names one member.
 raft::group_configuration config(std::uint64_t version, std::string_view voters,
-                                 std::string_view learners = "", std::string_view witnesses = "") {
+                                 std::string_view learners = "") {
   std::vector<raft::group_member> members;
-  for (const auto& [letters, kind] : {std::pair{voters, raft::member_kind::voter},
-                                      {learners, raft::member_kind::learner},
-                                      {witnesses, raft::member_kind::witness}})
-    for (const auto each : letters) members.push_back({id(each), std::string{each}, "", kind});
+  for (const auto& [letters, kind] :
+       {std::pair{voters, raft::member_kind::voter}, {learners, raft::member_kind::learner}})
+    for (const auto each : letters) members.push_back({id(each), std::string{each}, kind});
   return {{10}, members, version};
 }
 
@@ -92,26 +91,12 @@ TEST(RaftMoveRules, ResumeTheMoveWhenTheCancellationIsCancelled) {
   EXPECT_EQ(again, a_to_d());
 }
 
-TEST(RaftMoveRules, ReplaceAWitnessByAWitness) {
-  EXPECT_EQ(next_step(a_to_d(), config(0, "bc", "", "a")).what, action::add_witness_learner);
-  EXPECT_EQ(next_step(a_to_d(), config(0, "ab", "", "c")).what, action::add_learner);
-}
-
 TEST(RaftMoveRules, LetOnlyTheInitialReplicasBootstrap) {
   auto target = a_to_d();
   EXPECT_THAT(raft::rules::initial_replicas(target),
               testing::UnorderedElementsAreArray(ids("abc")));
   target.is_bootstrapped = true;
   EXPECT_THAT(raft::rules::initial_replicas(target), testing::IsEmpty());
-}
-
-TEST(RaftMoveRules, TellAMoveFromAnOperatorsRemoval) {
-  const assignment settled{.version = 4, .replicas = ids("abc")};
-  EXPECT_TRUE(raft::rules::is_removed_by_operator(settled, config(4, "bc"), id('a')));
-  EXPECT_FALSE(raft::rules::is_removed_by_operator(settled, config(5, "bcd"), id('a')))
-      << "stale view";
-  EXPECT_FALSE(raft::rules::is_removed_by_operator(a_to_d(), config(5, "bcd"), id('a')));
-  EXPECT_FALSE(raft::rules::is_removed_by_operator(cancelled(a_to_d()), config(5, "bcd"), id('a')));
 }
 
 TEST(RaftMoveRules, KeepTheAssignmentVersionInASnapshot) {
@@ -129,30 +114,6 @@ TEST(RaftMoveRules, OrderLeadersByDepartureThenPriorityThenAssignment) {
   assigned.departures = {{id('b'), raft::rules::departure::draining},
                          {id('d'), raft::rules::departure::retiring}};
   EXPECT_EQ(raft::rules::leader_order(0, ids("abcd"), {{id('b'), 2}}, assigned), ids("cabd"));
-}
-
-TEST(ManualJoin, ListsTheNodeWithoutAMoveAndOnlyWhereAllNodesAreReplicas) {
-  const assignment ab{.replicas = ids("ab")};
-  metadata::cluster_metadata state{
-      {.version = 7,
-       .nodes = {{id('a'), "a", "h:1"}, {id('b'), "b", "h:2"}},
-       .placements = {{"all", {group_kind::raft, 0, "", {ab}}},
-                      {"two", {group_kind::raft, 2, "", {ab}}},
-                      {"_metadata", {group_kind::raft, 0, "", {ab}}}}}};
-  const auto& view = state.view;
-  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:4"}, {}));
-  const assignment expected{.version = 7, .replicas = ids("abd"), .added_at = {{id('d'), 7}}};
-  EXPECT_EQ(*view.find_assignment("all", 0), expected);
-  EXPECT_EQ(*view.find_assignment("two", 0), ab);
-  EXPECT_EQ(*view.find_assignment("_metadata", 0), ab);
-  const auto before = view;
-  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:5"}, {}));
-  EXPECT_EQ(view, before) << "a reachable node keeps its address";
-  ASSERT_TRUE(metadata::join_manually(state, {id('d'), "d", "h:5"}, {{id('d'), 100}}));
-  EXPECT_EQ(view.find(id('d'))->address, "h:5");
-  state.authority = "an authority";
-  state.view.removed_nodes = {"e"};
-  EXPECT_FALSE(metadata::join_manually(state, {id('e'), "e", "h:6"}, {})) << "a revoked name";
 }
 
 TEST(TransferBudget, ChargesAllSendersAndSavesOnlyABurst) {
@@ -285,8 +246,8 @@ class loaded_cluster {
   simulated_cluster cluster;          ///< Destroyed first, because its callbacks use the history.
 };
 
-/// Four nodes without a controller. The test edits the assignment of the only partition, which
-/// starts on the first `replicas` nodes, and decides which nodes learn of each version.
+/// Four nodes whose controller the test plays. The test edits the assignment of the only partition,
+/// which starts on the first `replicas` nodes, and decides which nodes learn of each version.
 class steered_cluster : public loaded_cluster {
  public:
   explicit steered_cluster(std::uint32_t replicas = 3,
@@ -297,6 +258,7 @@ class steered_cluster : public loaded_cluster {
                         .partitions = partitions,
                         .replicas = replicas,
                         .configure = std::move(configure)}) {
+    test::bypass_controller(cluster);
     if (!cluster.wait_for_leader()) cluster.world().fail("no leader");
     view_ = *cluster.node("a").context()->view();
     // Name the nodes by their roles in the tests.
@@ -318,8 +280,7 @@ class steered_cluster : public loaded_cluster {
   /// Passes the view to the running nodes except `skipped`.
   void publish(const std::string& skipped = {}) {
     for (const auto& name : cluster.nodes())
-      if (const auto context = cluster.node(name).context(); context && name != skipped)
-        cluster.node(name).call([&] { change_view(*context, view_); });
+      if (name != skipped) test::give_view(cluster.node(name), view_);
   }
   /// Returns the result of members() for the voters `voters` and the learner `learner`.
   static std::string text_of(names voters, const std::string& learner = {}) {
@@ -372,7 +333,7 @@ TEST(RaftMoves, ReplaceTheLeaderWithoutAFailedRequestOrAWarning) {
   run.expect_linearizable(move.source);
   EXPECT_THAT(run.failures, testing::IsEmpty());
   EXPECT_GT(run.cluster.world().coverage().count(coverage_point::snapshot_transfer_started), 0u);
-  EXPECT_EQ(run.count_logged("members add") + run.count_logged("empty data directory"), 0u);
+  EXPECT_EQ(run.count_logged("run --join") + run.count_logged("empty data directory"), 0u);
 }
 
 // apache/kafka#21114 and scylladb/scylladb#16527.
@@ -541,18 +502,6 @@ TEST(RaftMoves, MoveTheOnlyReplicaAndNeverBootstrapAgain) {
   EXPECT_FALSE(run.cluster.wait_for_leader(3s)) << "an empty replica must not serve";
 }
 
-TEST(RaftMoves, ReplaceAWitnessByANodeThatGetsNoRecords) {
-  steered_cluster run{3, [](cluster_config& config) { config.services[0].witnesses = {"c"}; }};
-  run.start_load();
-  run.cluster.advance(300ms);
-  run.begin("d", "c");
-  run.publish();
-  ASSERT_TRUE(run.reaches("abd"));
-  run.expect_linearizable("d");
-  EXPECT_TRUE(run.replica_on("d")->view().witness);
-  EXPECT_EQ(run.replica_on("d")->record_bytes(), 0u);
-}
-
 TEST(RaftMoves, WakeAQuiescentGroup) {
   steered_cluster run{3, use_small_logs, 2};
   const move_roles move{run};
@@ -592,11 +541,8 @@ TEST(RaftMoves, StayWithinTheByteBudgetWithASnapshotAndWithTheLog) {
 // -- Clusters with a controller
 
 cluster_options elastic_options(std::uint32_t partitions) {
-  return {.seed = test_seed(),
-          .partitions = partitions,
-          .replicas = 3,
-          .configure = use_small_logs,
-          .elastic = true};
+  return {
+      .seed = test_seed(), .partitions = partitions, .replicas = 3, .configure = use_small_logs};
 }
 
 TEST(RaftMoves, GrowAndDrainWithEvenLeadersAndWithoutAFailedRequest) {

@@ -7,6 +7,7 @@
 #include "actors/backup/take_backup.hpp"
 #include "actors/cluster/forced_recovery.hpp"
 #include "actors/cluster/lost_nodes_recovery.hpp"
+#include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
@@ -48,8 +49,7 @@ cluster_options three_replicas_of(replication_pattern pattern, std::size_t nodes
           .partitions = partitions,
           .replication = pattern,
           .replicas = pattern == replication_pattern::leader_leader ? 0u : 3u,
-          .acknowledge = acknowledgement::quorum,
-          .elastic = true};
+          .acknowledge = acknowledgement::quorum};
 }
 
 // -- Recovery
@@ -166,6 +166,18 @@ class recoverable_cluster {
 class ElasticRecovery : public testing::TestWithParam<replication_pattern> {};
 
 // Partition i is on the nodes i to i + 2 of six. The metadata group is on a, b and c.
+TEST(RecoveredView, PrefersAJoiningNodeToAWitnessAndTurnsALastWitnessIntoAReplica) {
+  const auto a = node_id_of("a"), b = node_id_of("b"), c = node_id_of("c"), d = node_id_of("d");
+  cluster_view view{.nodes = {{a, "a"}, {b, "b"}, {c, "c"}, {d, "d"}}};
+  view.nodes[2].is_witness = true;
+  view.placements["kv"].partitions = {
+      *metadata::begin_move(group_kind::raft, {.replicas = {a, b, c}}, d, {}, 2)};
+  const auto with_d = metadata::view_without_lost_majorities(view, {{a, b}});
+  EXPECT_EQ(with_d.replicas_of("kv", 0), std::vector{d});
+  EXPECT_TRUE(with_d.find(c)->is_witness);
+  EXPECT_FALSE(metadata::view_without_lost_majorities(view, {{a, b, d}}).find(c)->is_witness);
+}
+
 TEST_P(ElasticRecovery, KeepsAllSurvivorsAfterTheLossOfTheMetadataMajority) {
   recoverable_cluster run{three_replicas_of(GetParam(), 6)};
   for (const auto* node : {"a", "b"}) run.world.node(node).crash();
@@ -262,7 +274,7 @@ TEST_P(ElasticRecovery, ANodeReturnsWithADiskImageFromBeforeTheMoves) {
       SCOPED_TRACE(fmt::format("{} {}", node, is_copied));
       recoverable_cluster run{three_replicas_of(GetParam(), 3, 4)};
       const auto image = run.world.node(node).disk().back_up();
-      for (const auto* added : {"d", "e"}) run.operations.join(added, {});
+      for (const auto* added : {"d", "e"}) run.operations.join(added, {}, false);
       run.operations.set_membership("a", node_membership::draining);
       ASSERT_EQ(run.settle(), "");
       ASSERT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);

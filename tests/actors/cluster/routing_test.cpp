@@ -8,6 +8,7 @@
 #include "actors/status/admin_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "tests/actors/entity/courier_cluster.hpp"
+#include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
@@ -78,14 +79,17 @@ class counter_cluster {
   /// Gives `node` a newer view with `edit` applied to the partition's assignment.
   void edit_view(const std::string& node, const std::function<void(assignment&)>& edit,
                  bool is_provisional = false) {
-    const auto context = cluster.node(node).context();
-    auto next = *context->view();
+    if (version_ == 0) {
+      test::bypass_controller(cluster);
+      version_ = cluster.view()->version;
+    }
+    auto next = *cluster.node(node).context()->view();
     next.version = ++version_;
     next.is_provisional = is_provisional;
     auto& assigned = next.placements["counter"].partitions[0];
     assigned.version = next.version;
     edit(assigned);
-    cluster.node(node).call([&] { change_view(*context, next); });
+    test::give_view(cluster.node(node), next);
   }
   /// Removes `node` from the assignment in the node's own view.
   void unassign(const std::string& node) {
@@ -112,7 +116,7 @@ class counter_cluster {
  private:
   std::shared_ptr<std::map<std::string, reset_sizes>> resets_ =
       std::make_shared<std::map<std::string, reset_sizes>>();
-  std::uint64_t version_ = 100;
+  std::uint64_t version_ = 0;  ///< 0 until the test has edited a view.
 
  public:
   simulated_cluster cluster;
@@ -308,16 +312,16 @@ TEST(Proxy, PassesALeadershipTransferToTheCurrentLeader) {
   ASSERT_TRUE(run.cluster.transfer_leadership(run.follower()));  // The idle proxy misses this.
   run.cluster.advance(1s);
   const auto target = run.follower();
-  std::optional<change_outcome> outcome;
+  std::optional<transfer_outcome> outcome;
   node.call([&] {
     post(node.context()->registry->find(admin_key()),
          leader_transfer_command{
-             "counter", {}, {node_id_of(target), target}, 3s, [&](const change_outcome& result) {
+             "counter", {}, node_id_of(target), 3s, [&](const transfer_outcome& result) {
                outcome = result;
              }});
   });
   ASSERT_TRUE(run.cluster.advance_until([&] { return outcome.has_value(); }, 5s));
-  EXPECT_EQ(outcome->status, change_outcome::kind::done) << outcome->text;
+  EXPECT_EQ(outcome->status, transfer_outcome::kind::done) << outcome->text;
   EXPECT_EQ(run.cluster.leader(), target);
 }
 
@@ -489,9 +493,8 @@ std::size_t logs_at(simulated_cluster& cluster, const std::string& node,
 class LeaderFollowerMoves : public testing::TestWithParam<std::uint32_t> {};
 
 TEST_P(LeaderFollowerMoves, FailNoRequestWhileNodesJoinAndDrain) {
-  simulated_cluster cluster{
-      {.seed = test_seed(), .partitions = 4, .replicas = GetParam(), .elastic = true},
-      counter_service};
+  simulated_cluster cluster{{.seed = test_seed(), .partitions = 4, .replicas = GetParam()},
+                            counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_TRUE(cluster.wait_for_leader());
   counter_history history{cluster};
@@ -515,9 +518,8 @@ INSTANTIATE_TEST_SUITE_P(Routing, LeaderFollowerMoves, testing::Values(0u, 3u));
 
 // cockroachdb/cockroach#24067
 TEST(PartitionManager, ANodeThatWasDownWhileItsReplicasMovedFreesItsDisk) {
-  simulated_cluster cluster{
-      {.nodes = 4, .seed = test_seed(), .partitions = 2, .replicas = 3, .elastic = true},
-      counter_service};
+  simulated_cluster cluster{{.nodes = 4, .seed = test_seed(), .partitions = 2, .replicas = 3},
+                            counter_service};
   ASSERT_TRUE(cluster.wait_for_moves());
   ASSERT_TRUE(cluster.wait_for_leader());
   ASSERT_GT(logs_at(cluster, "d", "counter"), 0u);
@@ -543,8 +545,7 @@ class EntityMoves : public testing::TestWithParam<replication_pattern> {
                            .partitions = 2,
                            .replication = GetParam(),
                            .replicas = GetParam() == replication_pattern::leader_leader ? 0u : 3u,
-                           .acknowledge = acknowledgement::quorum,
-                           .elastic = true}};
+                           .acknowledge = acknowledgement::quorum}};
 };
 
 TEST_P(EntityMoves, KeepWatchesTimersAndDeadLetters) {
@@ -612,26 +613,56 @@ INSTANTIATE_TEST_SUITE_P(Routing, EntityMoves,
                                          replication_pattern::leader_leader,
                                          replication_pattern::leaderless));
 
+// -- The table of leaders
+
+class leader_recorder final : public node_actor {
+ public:
+  leader_recorder(caf::actor_config& config, node_ptr context, std::vector<node_id>& seen)
+      : node_actor(config, std::move(context)), seen_(seen) {}
+
+ private:
+  caf::behavior make_behavior() override {
+    node().leaders->subscribe(replica_key("counter"), handle());
+    return serve({},
+                 {[this](const partition_leader& current) { seen_.push_back(current.leader); }});
+  }
+
+  std::vector<node_id>& seen_;
+};
+
+TEST(LeaderTable, ASubscriptionSurvivesTheRestartOfTheReplica) {
+  std::vector<node_id> seen;
+  counter_cluster run;
+  const auto leader = node_id_of(run.cluster.leader());
+  auto& node = run.cluster.node(run.follower());
+  node.spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
+    return system.spawn<leader_recorder>(context, seen);
+  });
+  node.call([&] { kill_now(node.context()->registry->find(replica_key("counter"))); });
+  run.cluster.advance(2s);
+  seen.erase(std::unique(seen.begin(), seen.end()), seen.end());
+  EXPECT_EQ(seen, (std::vector{leader, node_id{}, leader}));
+}
+
 // -- Sweeps
 
 /// The parameter is true if a node joins and another node drains during the faults.
 class ProxySweep : public testing::TestWithParam<bool> {
  protected:
   static cluster_options options() {
-    return {
-        .nodes = 5, .fault_duration = 4s, .partitions = 2, .replicas = 3, .elastic = GetParam()};
+    return {.nodes = 5, .fault_duration = 4s, .partitions = 2, .replicas = 3};
   }
 
   static void run_faults(simulated_cluster& cluster,
                          std::function<void(simulated_client&, int)> step) {
-    ASSERT_TRUE(!GetParam() || cluster.wait_for_moves());
+    ASSERT_TRUE(cluster.wait_for_moves());
     {
       const random_load load{cluster, 25ms, std::move(step)};
       if (GetParam()) cluster.join("f");
       if (GetParam()) cluster.set_membership("b", node_membership::draining);
       cluster.run_safety_phase();
       cluster.world().heal_all();
-      ASSERT_TRUE(!GetParam() || cluster.wait_for_moves());
+      ASSERT_TRUE(cluster.wait_for_moves());
     }
     cluster.advance(6s);  // Lets the calls end and the timers fire.
     cluster.run_liveness_phase(30s);

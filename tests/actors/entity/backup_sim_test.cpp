@@ -175,7 +175,6 @@ TEST_P(Backup, FinishesWhileItsSourceNodeIsDrained) {
   auto elastic = options();
   elastic.nodes = 4;
   elastic.replicas = GetParam() == replication_pattern::leader_leader ? 0 : 3;
-  elastic.elastic = true;
   backup_cluster source{elastic};
   ASSERT_TRUE(source.wait_for_moves());
   source.fill(30);

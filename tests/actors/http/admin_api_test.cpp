@@ -1,5 +1,5 @@
 // Tests a node's HTTP admin API against a fake replica: status, health and readiness probes,
-// metrics, leadership transfer and membership changes.
+// metrics and leadership transfers.
 #include "tests/actors/http/admin_fixture.hpp"
 
 namespace understudy::test {
@@ -80,6 +80,7 @@ TEST_F(AdminApi, ServesMetricsAndTheStatusPage) {
 
 TEST_F(AdminApi, TransfersLeadership) {
   const auto lead = [&](const std::string& service, const std::string& body) {
+    node->leaders->update({replica_key("things"), node_id_of("b"), {3}});
     return AdminApi::send_request({"POST", leaders + service, body});
   };
   script->transfer_rejection = "b is unreachable";
@@ -100,42 +101,6 @@ TEST_F(AdminApi, TransfersLeadership) {
   EXPECT_THAT(unknown_node.body, HasSubstr("there is no node x"));
   EXPECT_EQ(lead("things", R"({"nod":"a"})").status, 400);
   EXPECT_EQ(lead("others", R"({"node":"a"})").status, 404);
-}
-
-TEST_F(AdminApi, TransfersLeadershipToAMemberMissingFromTheConfigFile) {
-  const auto lead = [&] {
-    return AdminApi::send_request({"POST", leaders + "things", R"({"node":"d"})"});
-  };
-  EXPECT_EQ(lead().status, 400) << "no member has that name";
-  script->added_member = "d";
-  auto done = lead();
-  EXPECT_EQ(done.status, 200);
-  EXPECT_EQ(done.body, R"({"outcome":"done","text":"d leads things in epoch 4, after b"})");
-  script->successor_leads = false;
-  EXPECT_THAT(lead().body, HasSubstr("d did not take over: b leads things"));
-}
-
-TEST_F(AdminApi, AppliesMembershipChanges) {
-  const std::string add = R"({"action":"add","node":"d","address":"127.0.0.1:7104"})";
-  script->conf_change_outcome = understudy::message::ConfChangeReply::Outcome::DONE;
-  auto response = post("things/members", add);
-  EXPECT_EQ(response.status, 200);
-  EXPECT_EQ(response.body, R"({"outcome":"done","text":"d at 127.0.0.1:7104"})");
-  script->conf_change_outcome = understudy::message::ConfChangeReply::Outcome::REJECTED;
-  EXPECT_EQ(post("things/members", R"({"action":"promote","node":"d"})").status, 409);
-  EXPECT_EQ(post("things/members", R"({"action":"promote"})").status, 400);
-  EXPECT_EQ(post("things/members", R"({"action":"add","node":"d","address":"nowhere"})").status,
-            400);
-  EXPECT_EQ(post("nothing/members", add).status, 404);
-}
-
-// The API retries the membership change until the timeout. Every reply says that the change was not
-// applied, so the outcome is rejected (409) and not unknown (504).
-TEST_F(AdminApi, RejectsAMembershipChangeThatIsDeferredUntilTimeout) {
-  script->conf_change_outcome = understudy::message::ConfChangeReply::Outcome::RETRY_LATER;
-  auto response = post("things/members", R"({"action":"remove","node":"b"})");
-  EXPECT_EQ(response.status, 409) << response.body;
-  EXPECT_THAT(response.body, HasSubstr("the change timed out"));
 }
 
 }  // namespace

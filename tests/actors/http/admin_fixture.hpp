@@ -20,7 +20,6 @@
 #include <thread>
 
 #include "messages/leader_follower.capnp.h"
-#include "messages/members.capnp.h"
 #include "messages/request.capnp.h"
 #include "messages/status.capnp.h"
 #include "tests/runtime/json/json_test.capnp.h"
@@ -56,9 +55,6 @@ struct replica_script {
   /// The reason for rejecting a leadership transfer. If empty, the transfer starts.
   std::string transfer_rejection;
   bool successor_leads = true;  ///< Whether the target of a leadership transfer becomes leader.
-  /// The outcome of every membership change. If nullopt, the status lists no members.
-  std::optional<understudy::message::ConfChangeReply::Outcome> conf_change_outcome;
-  std::string added_member;     ///< If not empty, the name of the only member in the status.
   bool drops_requests = false;  ///< If true, the replica sends no replies to requests.
   std::atomic<std::uint64_t> requests_received{
       0};  ///< The number of requests received, not counting retries.
@@ -97,22 +93,11 @@ class fake_replica final : public understudy::node_actor {
               // The replica also plays the leader on node b.
               node().registry->deliver(understudy::make_frame<understudy::message::TransferReply>(
                   {0, {understudy::node_id_of("b"), key()}, from.actor, {}}, [&](auto answer) {
-                    answer.setNonce(request.getNonce());
                     answer.setStarted(script_->transfer_rejection.empty());
                     answer.setReason(script_->transfer_rejection);
                   }));
-              if (script_->successor_leads) send_leader_changed(from, {request.getNode()});
-            }),
-        understudy::on<understudy::message::ConfChangeRequest>(
-            [this](understudy::message::ConfChangeRequest::Reader request,
-                   const understudy::sender& from) {
-              send_frame<understudy::message::ConfChangeReply>(
-                  from.reply_address(), {}, [&](auto answer) {
-                    answer.setNonce(request.getNonce());
-                    answer.setOutcome(*script_->conf_change_outcome);
-                    answer.setText(std::string{request.getNode()} + " at " +
-                                   std::string{request.getAddress()});
-                  });
+              if (script_->successor_leads)
+                node().leaders->update({key(), {request.getNode()}, {4}});
             }),
     }};
     return serve(std::move(table));
@@ -142,8 +127,6 @@ class fake_replica final : public understudy::node_actor {
       replicas[0].setNode("b");
       replicas[0].setMatchIndex(8);
       replicas[0].setLagEntries(2);
-      if (script_->conf_change_outcome) status.initMembers(1)[0].setName("a");
-      if (!script_->added_member.empty()) status.initMembers(1)[0].setName(script_->added_member);
     });
   }
 

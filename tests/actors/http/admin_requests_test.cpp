@@ -1,8 +1,8 @@
 // Tests service requests through the HTTP admin API against a fake replica: JSON bodies,
 // acknowledgement and read options, status codes, and rejection of invalid requests.
-#include "actors/http/admin_client.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/node/program.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "tests/actors/http/admin_fixture.hpp"
 #include "tests/runtime/net/raw_http.hpp"
 
@@ -102,7 +102,6 @@ TEST_F(AdminApi, RejectsUnknownAndDuplicateParameters) {
                                        "acknowledge, reads, after"));
   EXPECT_THAT(send({{"acknowledge", "all"}, {"acknowledge", "async"}}, request).body,
               HasSubstr("acknowledge: duplicate parameter"));
-  EXPECT_EQ(send({{"partitions", "1"}}, "/api/v1/services/things/members").status, 400);
   EXPECT_EQ(send({{"partitions", "1"}}, "/api/v1/leaders/things").status, 400);
   EXPECT_EQ(AdminApi::send_request({"GET", "/api/v1/status", "", {{"partition", "1"}}}).status,
             400);
@@ -113,7 +112,6 @@ TEST_F(AdminApi, RejectsUnknownAndDuplicateParameters) {
 TEST_F(AdminApi, RejectsReplicationOptionsForAnUnreplicatedService) {
   const understudy::admin_api plain{node, {things()}};
   serve(plain);
-  EXPECT_EQ(post("things/members", R"({"action":"remove","node":"b"})").status, 409);
   EXPECT_EQ(
       send_request({"POST", "/api/v1/services/things/Everything", "{}", {{"acknowledge", "async"}}})
           .status,

@@ -11,14 +11,14 @@ using namespace std::chrono_literals;
 using rules::check_conf_change;
 
 group_member voter(const std::string& name) {
-  return {node_id_of(name), name, "", member_kind::voter};
+  return {node_id_of(name), name, member_kind::voter};
 }
 group_member learner(const std::string& name) {
-  return {node_id_of(name), name, "", member_kind::learner};
+  return {node_id_of(name), name, member_kind::learner};
 }
 
 group_member of_kind(const std::string& name, member_kind kind) {
-  return {node_id_of(name), name, "", kind};
+  return {node_id_of(name), name, kind};
 }
 
 group_configuration abc(std::uint64_t index = 1) {
@@ -35,7 +35,6 @@ conf_change_context healthy_context() {
   now.own_epoch_committed = true;
   now.commit = {9};
   now.lag_max = 1s;
-  now.knows_address = true;
   for (const char* name : {"b", "c", "d"})
     now.followers.push_back({node_id_of(name), true, false, 0s});
   return now;
@@ -113,16 +112,12 @@ TEST(ConfigurationHistory, ReportsRemovalOnlyOnceCommitted) {
 TEST(ConfChange, WitnessRemainsWitnessAfterPromotion) {
   auto now = abc();
   const auto added =
-      check_conf_change(now, {conf_change_action::add, "d", "", true}, healthy_context());
+      check_conf_change(now, {conf_change_action::add, "d", true}, healthy_context());
   ASSERT_EQ(added.verdict, conf_change_verdict::propose) << added.text;
   now = {{5}, added.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
-  const auto otherwise =
-      check_conf_change(now, {conf_change_action::add, "d", "", false}, healthy_context());
-  EXPECT_EQ(otherwise.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(otherwise.text, "empty its data directory")) << otherwise.text;
   const auto promoted =
-      check_conf_change(now, {conf_change_action::promote, "d", ""}, healthy_context());
+      check_conf_change(now, {conf_change_action::promote, "d"}, healthy_context());
   ASSERT_EQ(promoted.verdict, conf_change_verdict::propose) << promoted.text;
   now = {{6}, promoted.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness);
@@ -137,38 +132,37 @@ TEST(ConfChange, EveryMajorityMustIncludeFullReplica) {
   for (const char* name : {"w", "x"}) now.followers.push_back({node_id_of(name), true, false, 0s});
   const group_configuration one_each{{1},
                                      {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
-  const auto promoted = check_conf_change(one_each, {conf_change_action::promote, "x", ""}, now);
+  const auto promoted = check_conf_change(one_each, {conf_change_action::promote, "x"}, now);
   EXPECT_EQ(promoted.verdict, conf_change_verdict::rejected);
   EXPECT_TRUE(contains(promoted.text, "configuration a; witness w, x, a majority"))
       << promoted.text;
   const group_configuration two_each{
       {1}, {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
-  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b"}, now).verdict,
             conf_change_verdict::rejected);
-  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "w", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "w"}, now).verdict,
             conf_change_verdict::propose);
   const group_configuration last_pair{{1}, {voter("a"), voter("b"), w}};
-  EXPECT_EQ(check_conf_change(last_pair, {conf_change_action::remove, "b", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(last_pair, {conf_change_action::remove, "b"}, now).verdict,
             conf_change_verdict::propose);
 }
 
 TEST(ConfChange, WitnessCannotBeLastVoter) {
   const group_configuration now{{1}, {voter("b"), of_kind("w", member_kind::witness)}};
   const auto decision =
-      check_conf_change(now, {conf_change_action::remove, "b", ""}, healthy_context());
+      check_conf_change(now, {conf_change_action::remove, "b"}, healthy_context());
   EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
   EXPECT_TRUE(contains(decision.text, "last voter")) << decision.text;
 }
 
 TEST(Configuration, SurvivesSerializationRoundTrip) {
-  group_configuration with_address{
-      {7}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
+  group_configuration saved{{7}, {voter("a"), {node_id_of("d"), "d", member_kind::learner}}};
   std::string bytes;
-  with_address.save(bytes);
+  saved.save(bytes);
   group_configuration read;
   ASSERT_TRUE(read.load(bytes));
   EXPECT_EQ(read.index(), log_index{7});
-  EXPECT_EQ(read.members(), with_address.members());
+  EXPECT_EQ(read.members(), saved.members());
   EXPECT_EQ(read.voter_count(), 1u);
 }
 
@@ -247,13 +241,11 @@ TEST(ConfigurationHistory, LearnerNeverCampaigns) {
 }
 
 TEST(ConfChange, AddsNodeAsLearner) {
-  const auto decision =
-      check_conf_change(abc(), {conf_change_action::add, "d", "host:1"}, healthy_context());
+  const auto decision = check_conf_change(abc(), {conf_change_action::add, "d"}, healthy_context());
   EXPECT_EQ(decision.verdict, conf_change_verdict::propose);
   const group_configuration next{{10}, decision.new_members};
   EXPECT_EQ(next.voter_count(), 3u);
   ASSERT_NE(next.find(node_id_of("d")), nullptr);
-  EXPECT_EQ(next.find(node_id_of("d"))->address, "host:1");
 }
 
 // Without this rule, two leaders could each change the same configuration (Ongaro's correction of
@@ -261,9 +253,9 @@ TEST(ConfChange, AddsNodeAsLearner) {
 TEST(ConfChange, WaitsForCommitInLeadersOwnEpoch) {
   auto now = healthy_context();
   now.own_epoch_committed = false;
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d"}, now).verdict,
             conf_change_verdict::retry_later);
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "b"}, now).verdict,
             conf_change_verdict::retry_later);
 }
 
@@ -271,71 +263,17 @@ TEST(ConfChange, WaitsForPreviousChangeToCommit) {
   auto now = healthy_context();
   now.commit = {3};
   EXPECT_EQ(
-      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).verdict,
       conf_change_verdict::retry_later);
   now.commit = {4};
   EXPECT_EQ(
-      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d", ""}, now).verdict,
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).verdict,
       conf_change_verdict::propose);
-}
-
-TEST(ConfChange, IsIdempotent) {
-  const auto now = healthy_context();
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::add, "d", ""}, now).verdict,
-            conf_change_verdict::already_applied);
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::promote, "b", ""}, now).verdict,
-            conf_change_verdict::already_applied);
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "d", ""}, now).verdict,
-            conf_change_verdict::already_applied);
-}
-
-TEST(ConfChange, RejectsAddressChange) {
-  const group_configuration with{
-      {2}, {voter("a"), {node_id_of("d"), "d", "host:1", member_kind::learner}}};
-  EXPECT_EQ(
-      check_conf_change(with, {conf_change_action::add, "d", "host:2"}, healthy_context()).verdict,
-      conf_change_verdict::rejected);
-  EXPECT_EQ(
-      check_conf_change(with, {conf_change_action::add, "d", "host:1"}, healthy_context()).verdict,
-      conf_change_verdict::already_applied);
-}
-
-// The address of an initial member appears only in the configuration files.
-TEST(ConfChange, RejectsChangeOfAddressFromConfigurationFile) {
-  auto now = healthy_context();
-  now.configured_address = "host:1";
-  const auto decision = check_conf_change(abc(), {conf_change_action::add, "b", "host:2"}, now);
-  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(decision.text, "b is a member with the address host:1")) << decision.text;
-  for (const char* same : {"", "host:1"})
-    EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "b", same}, now).verdict,
-              conf_change_verdict::already_applied);
-}
-
-// A repeated removal must succeed, but a misspelled node name must be rejected.
-TEST(ConfChange, RejectsRemovalOfUnknownNode) {
-  auto now = healthy_context();
-  const conf_change_spec remove{conf_change_action::remove, "e", ""};
-  EXPECT_EQ(check_conf_change(abc(), remove, now).verdict, conf_change_verdict::already_applied);
-  now.knows_address = false;
-  const auto decision = check_conf_change(abc(), remove, now);
-  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(decision.text, "there is no member e")) << decision.text;
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now).verdict,
-            conf_change_verdict::propose);
-}
-
-TEST(ConfChange, AddRequiresAddress) {
-  auto now = healthy_context();
-  now.knows_address = false;
-  const auto decision = check_conf_change(abc(), {conf_change_action::add, "d", ""}, now);
-  EXPECT_EQ(decision.verdict, conf_change_verdict::rejected);
-  EXPECT_TRUE(contains(decision.text, "--address")) << decision.text;
 }
 
 TEST(ConfChange, PromotesOnlyCaughtUpLearner) {
   auto now = healthy_context();
-  const conf_change_spec promote{conf_change_action::promote, "d", ""};
+  const conf_change_spec promote{conf_change_action::promote, "d"};
   EXPECT_EQ(check_conf_change(abc(), promote, now).verdict, conf_change_verdict::rejected)
       << "d is not a member";
   status_of(now, "d").lag = 1500ms;
@@ -358,26 +296,23 @@ TEST(ConfChange, PromotesOnlyCaughtUpLearner) {
 TEST(ConfChange, RemovesFailedMemberButKeepsLiveMajority) {
   auto now = healthy_context();
   status_of(now, "c").reachable = false;
-  auto decision = check_conf_change(abc(), {conf_change_action::remove, "c", ""}, now);
+  auto decision = check_conf_change(abc(), {conf_change_action::remove, "c"}, now);
   EXPECT_EQ(decision.verdict, conf_change_verdict::propose);
   EXPECT_EQ((group_configuration{{10}, decision.new_members}.voter_count()), 2u);
-  decision = check_conf_change(abc(), {conf_change_action::remove, "b", ""}, now);
+  decision = check_conf_change(abc(), {conf_change_action::remove, "b"}, now);
   EXPECT_EQ(decision.verdict, conf_change_verdict::rejected)
       << "only a of {a, c} would be reachable";
-  EXPECT_EQ(
-      check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d", ""}, now).verdict,
-      conf_change_verdict::propose)
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d"}, now).verdict,
+            conf_change_verdict::propose)
       << "removing a learner never affects the quorum";
 }
 
 TEST(ConfChange, LeaderTransfersLeadershipBeforeOwnRemoval) {
-  EXPECT_EQ(
-      check_conf_change(abc(), {conf_change_action::remove, "a", ""}, healthy_context()).verdict,
-      conf_change_verdict::transfer_leadership);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a"}, healthy_context()).verdict,
+            conf_change_verdict::rejected);
   const group_configuration alone{{4}, {voter("a"), learner("d")}};
-  EXPECT_EQ(
-      check_conf_change(alone, {conf_change_action::remove, "a", ""}, healthy_context()).verdict,
-      conf_change_verdict::rejected);
+  EXPECT_EQ(check_conf_change(alone, {conf_change_action::remove, "a"}, healthy_context()).verdict,
+            conf_change_verdict::rejected);
 }
 
 // Witnesses and nodes with priority 0 cannot lead, so some other voter must remain.
@@ -387,28 +322,22 @@ TEST(ConfChange, KeepsOneVoterThatCanLead) {
   auto now = healthy_context();
   now.followers.push_back({node_id_of("w"), true, false, {}});
   now.zero_priority_nodes = {node_id_of("c")};
-  const auto decision = check_conf_change(with, {conf_change_action::remove, "b", ""}, now);
+  const auto decision = check_conf_change(with, {conf_change_action::remove, "b"}, now);
   EXPECT_EQ(decision.verdict, conf_change_verdict::propose) << "a is left: " << decision.text;
   now.zero_priority_nodes = {node_id_of("b"), node_id_of("c")};
-  const auto last = check_conf_change(with, {conf_change_action::remove, "a", ""}, now);
+  const auto last = check_conf_change(with, {conf_change_action::remove, "a"}, now);
   EXPECT_EQ(last.verdict, conf_change_verdict::rejected);
   EXPECT_EQ(last.text,
             "a is the last voter that may lead: the others have priority = 0 or keep no records");
-  EXPECT_EQ(check_conf_change(with, {conf_change_action::remove, "c", ""}, now).verdict,
+  EXPECT_EQ(check_conf_change(with, {conf_change_action::remove, "c"}, now).verdict,
             conf_change_verdict::propose);
 }
 
-TEST(ConfChange, EnforcesLimitsOnNameAndMemberCount) {
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "", ""}, healthy_context()).verdict,
-            conf_change_verdict::rejected);
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, std::string(300, 'x'), ""},
-                              healthy_context())
-                .verdict,
-            conf_change_verdict::rejected);
+TEST(ConfChange, LimitsTheNumberOfMembers) {
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
   EXPECT_EQ(
-      check_conf_change({{1}, many}, {conf_change_action::add, "d", ""}, healthy_context()).verdict,
+      check_conf_change({{1}, many}, {conf_change_action::add, "d"}, healthy_context()).verdict,
       conf_change_verdict::rejected);
 }
 

@@ -225,9 +225,9 @@ std::string sample_snapshot() {
     epochs.record({1}, {i});
   }
   const group_configuration members{{1},
-                                    {{{1}, "a", {}, member_kind::voter},
-                                     {{2}, "b", "127.0.0.1:7102", member_kind::voter},
-                                     {{3}, "c", {}, member_kind::learner}}};
+                                    {{{1}, "a", member_kind::voter},
+                                     {{2}, "b", member_kind::voter},
+                                     {{3}, "c", member_kind::learner}}};
   auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
   const auto at = begin_block(bytes);
   encode_record("x", "1", bytes);

@@ -279,7 +279,11 @@ class LeaderWithWitness : public Leader {
  protected:
   LeaderWithWitness()
       : Leader(append_service(), [](raft::group& replica_group) {
-          replica_group.witnesses = {node_id_of("b")};
+          auto views = std::make_shared<view_cell>();
+          views->publish({.nodes = {{node_id_of("a"), "a"},
+                                    {.id = node_id_of("b"), .name = "b", .is_witness = true},
+                                    {node_id_of("c"), "c"}}});
+          replica_group.views = std::move(views);
           replica_group.limits.append_bytes = 1;
         }) {}
 };

@@ -117,21 +117,15 @@ TEST(LeaderLeaderDisks, NodeWaitsForDiskSpaceToInstallASnapshot) {
   clients.expect_all_at("c");
 }
 
-// Node d joins under write load. A rolling restart adds d to the configuration of a, b and c.
+// Node d joins under write load.
 TEST(LeaderLeaderDisks, AddedNodeCatchesUpAndAcceptsWrites) {
   for_each_seed(1, test::soak_seeds(10), [](std::uint64_t seed) {
-    auto options = leaders(3, seed);
-    options.spares = 1;
-    simulated_cluster cluster{options, counter_service};
+    simulated_cluster cluster{leaders(3, seed), counter_service};
     ASSERT_TRUE(all_lead(cluster));
     writers clients{cluster};
     cluster.advance(1s);
-    cluster.start_spares();
-    for (const auto* node : {"a", "b", "c"}) {
-      ASSERT_TRUE(cluster.node(node).stop());
-      cluster.node(node).start();
-      cluster.advance(1s);
-    }
+    cluster.join("d");
+    ASSERT_TRUE(cluster.wait_for_moves());
     ASSERT_TRUE(all_lead(cluster));
     add_now(cluster, "d", "by d");
     clients.end();

@@ -36,18 +36,15 @@ void reinstall(simulated_cluster& cluster, const std::string& node,
   cluster.advance(2s);
 }
 
-TEST(LeaderlessPlacement, AReplicaWithAnotherReplicationFactorCountsForNoQuorum) {
+TEST(LeaderlessPlacement, ANodeWithAnotherReplicationFactorInItsFileFollowsTheView) {
   simulated_cluster cluster{leaderless_options(4), counter_service};
   ASSERT_TRUE(wait_until_serving(cluster));
   reinstall(cluster, "b", leaderless_options(4, test_seed(), 2));
   EXPECT_EQ(add(cluster, "d", "x"), 1);
-  EXPECT_FALSE(is_serving(cluster, "b"));
-  cluster.advance(2s);
-  EXPECT_TRUE(was_logged(cluster, "the configuration files of b and a differ"));
+  EXPECT_TRUE(is_serving(cluster, "b"));
   cluster.node("c").crash();
   cluster.advance(1s);
-  EXPECT_EQ(outcome_of(cluster, begin_add(cluster, "a", "x")),
-            "rejected: 2 of 3 replicas needed, 1 reachable");
+  EXPECT_EQ(add(cluster, "a", "x"), 2);
 }
 
 TEST(LeaderlessPlacement, ANodeWithAnotherReplicationPatternBlocksNoReplica) {

@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/partitions/partition_manager.hpp"
+#include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
 #include <gmock/gmock.h>
@@ -106,12 +107,12 @@ class observed_cluster {
 
   /// Gives `node` a newer view, in which `replicas` store the partition.
   void assign(const std::string& node, const std::vector<std::string>& replicas) {
-    const auto context = cluster.node(node).context();
-    auto next = *context->view();
+    test::bypass_controller(cluster);
+    auto next = *cluster.node(node).context()->view();
     ++next.version;
     auto& row = (next.placements["counter"].partitions = {{.version = next.version}})[0].replicas;
     for (const auto& each : replicas) row.push_back(node_id_of(each));
-    cluster.node(node).call([&] { change_view(*context, next); });
+    test::give_view(cluster.node(node), next);
   }
 
  private:

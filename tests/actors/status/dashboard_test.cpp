@@ -163,9 +163,8 @@ struct ClusterRecord : testing::Test {
 
   /// Returns a report with 9 answered requests and 1 failed request in the second 999, one event,
   /// and one outage.
-  static frame report_of(const std::string& node, std::uint64_t nonce, const change& modify = {}) {
+  static frame report_of(const std::string& node, const change& modify = {}) {
     return make_frame<message::NodeReport>({}, [&](message::NodeReport::Builder out) {
-      out.setNonce(nonce);
       out.setWallMillis(now_ms);
       out.setStartedMillis(now_ms - 5000);
       out.initStatus().setNode(node);
@@ -189,17 +188,17 @@ struct ClusterRecord : testing::Test {
     const dashboard_settings settings{{{"a", "b"}, {{"kv"}}}};
     return cluster_json({std::make_shared<dashboard_settings>(settings), "demo", "a", now_ms,
                          settings.layout.nodes, std::move(current), record},
-                        for_operator);
+                        for_operator ? document_form::for_operator : document_form::for_reader);
   }
 };
 
 TEST_F(ClusterRecord, CountsEachRequestOnce) {
-  EXPECT_TRUE(record.add("a", report_of("a", 2), now_ms));
-  EXPECT_FALSE(record.add("a", report_of("a", 2), now_ms)) << "a duplicate";
-  EXPECT_FALSE(record.add("a", report_of("a", 1), now_ms)) << "an overtaken report";
-  EXPECT_FALSE(record.add("a", report_of("b", 3), now_ms)) << "the status of another node";
-  EXPECT_TRUE(record.add("a", report_of("a", 3), now_ms)) << "a reply to the same cursor";
-  EXPECT_TRUE(record.add("b", report_of("b", 3), now_ms));
+  EXPECT_TRUE(record.add("a", report_of("a"), 2, now_ms));
+  EXPECT_FALSE(record.add("a", report_of("a"), 2, now_ms)) << "a duplicate";
+  EXPECT_FALSE(record.add("a", report_of("a"), 1, now_ms)) << "an overtaken report";
+  EXPECT_FALSE(record.add("a", report_of("b"), 3, now_ms)) << "the status of another node";
+  EXPECT_TRUE(record.add("a", report_of("a"), 3, now_ms)) << "a reply to the same cursor";
+  EXPECT_TRUE(record.add("b", report_of("b"), 3, now_ms));
   EXPECT_EQ(requests_in(999), 20u);
   EXPECT_EQ(record.totals().total(), 20u);
   EXPECT_EQ(record.events().size(), 2u);
@@ -208,20 +207,20 @@ TEST_F(ClusterRecord, CountsEachRequestOnce) {
 }
 
 TEST_F(ClusterRecord, KeepsTheRequestsAndOutagesOfARestartedNode) {
-  record.add("a", report_of("a", 1), now_ms);
+  record.add("a", report_of("a"), 1, now_ms);
   record.add("a",
-             report_of("a", 2,
+             report_of("a",
                        [](auto out) {
                          report_cursor{8}.write(out.initFrom());
                          out.initOutages(0);
                        }),
-             now_ms);
+             2, now_ms);
   EXPECT_EQ(record.totals().total(), 20u);
   EXPECT_EQ(record.outages({}).size(), 1u);
 }
 
 TEST_F(ClusterRecord, DropsTheUnfinishedOutageOfAStaleReport) {
-  record.add("a", report_of("a", 1, [](auto out) { out.getOutages()[0].setEndMillis(0); }), now_ms);
+  record.add("a", report_of("a", [](auto out) { out.getOutages()[0].setEndMillis(0); }), 1, now_ms);
   EXPECT_EQ(record.outages({"a"}).size(), 1u);
   EXPECT_THAT(record.outages({"b"}), IsEmpty());
 }
@@ -233,20 +232,20 @@ TEST_F(ClusterRecord, KeepsAnEventThatManyElectionsFollow) {
       each.setWallMillis(now_ms);
     }
   };
-  record.add("a", report_of("a", 1), now_ms);
-  record.add("b", report_of("b", 1, elections), now_ms);
+  record.add("a", report_of("a"), 1, now_ms);
+  record.add("b", report_of("b", elections), 1, now_ms);
   EXPECT_THAT(record.events().front().text, HasSubstr("audit"));
 }
 
 TEST_F(ClusterRecord, ShiftsTheTimesOfANodeWithAWrongClock) {
-  record.add("a", report_of("a", 1), now_ms + 3'600'000);
+  record.add("a", report_of("a"), 1, now_ms + 3'600'000);
   EXPECT_EQ(requests_in(999 + 3600), 10u);
   EXPECT_EQ(record.outages({})[0].period.start_ms, now_ms + 3'598'000);
 }
 
 TEST_F(ClusterRecord, BoundsAHostileReport) {
   record.add("a",
-             report_of("a", 1,
+             report_of("a",
                        [](message::NodeReport::Builder out) {
                          out.setWallMillis(INT64_MIN);
                          out.setStartedMillis(INT64_MAX);
@@ -259,7 +258,7 @@ TEST_F(ClusterRecord, BoundsAHostileReport) {
                            each.setType(std::to_string(++number));
                          }
                        }),
-             now_ms);
+             1, now_ms);
   EXPECT_LE(record.events().size(), report_events_max);
   EXPECT_EQ(record.events()[0].text.size(), telemetry::event_bytes_max);
   EXPECT_EQ(record.requests().at(1000)->size(), telemetry::series_max + 1);
@@ -267,32 +266,50 @@ TEST_F(ClusterRecord, BoundsAHostileReport) {
 }
 
 TEST_F(ClusterRecord, MarksAStaleReportAndKeepsItsRequests) {
-  record.add("a", report_of("a", 1), now_ms);
+  record.add("a", report_of("a"), 1, now_ms);
   record.add("b",
-             report_of("b", 1,
+             report_of("b",
                        [](auto out) {
                          auto service = out.getStatus().initServices(1)[0];
                          service.setName("kv");
                          service.setRole(message::Role::LEADER);
                          service.setLeader("b");
                        }),
-             now_ms);
+             1, now_ms);
   EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("roles":["leader"])"));
   EXPECT_THAT(json({"a"}), Not(HasSubstr(R"("roles":["leader"])")));
-  EXPECT_THAT(json({"a"}), HasSubstr(R"("stale":true,"state":"unreachable")"));
-  EXPECT_THAT(json({"a"}), HasSubstr(R"("last_minute":{"answered":18,"percent":90.0,)"));
+  EXPECT_THAT(json({"a"}), HasSubstr(R"("state":"unreachable","member":true,"stale":true)"));
+  EXPECT_THAT(json({"a"}),
+              HasSubstr(R"("last_minute":{"requests":20,"answered":18,"percent":90,)"));
+}
+
+TEST_F(ClusterRecord, ListsOnlyTheStatusFromTheLastCollectionAndWithinTheLimit) {
+  const auto large = [](auto out) { out.getStatus().setController(std::string(3u << 20, 'x')); };
+  for (const auto* node : {"a", "b", "c"}) record.add(node, report_of(node, large), 1, now_ms);
+  const dashboard_settings settings{{{"a", "b", "c"}, {{"kv"}}}};
+  const auto& all = settings.layout.nodes;
+  const auto text = cluster_json({.settings = std::make_shared<dashboard_settings>(settings),
+                                  .nodes = all,
+                                  .current = all,
+                                  .record = record,
+                                  .replied = {"b", "c"}},
+                                 document_form::with_status);
+  for (const auto* expected :
+       {R"({"node":"a","reachable":false,"foreign")", R"({"node":"b","reachable":true,"status":{)",
+        R"({"node":"c","reachable":true,"foreign")"})
+    EXPECT_NE(text.find(expected), std::string::npos) << expected;
 }
 
 TEST_F(ClusterRecord, ShowsTheAuditLogOnlyToOperators) {
-  record.add("a", report_of("a", 1), now_ms);
+  record.add("a", report_of("a"), 1, now_ms);
   EXPECT_THAT(json({"a"}, true), HasSubstr("audit: ann \xef\xbf\xbd"));
   EXPECT_THAT(json({"a"}, false), Not(HasSubstr("audit")));
 }
 
 TEST_F(ClusterRecord, RendersTheOtherNodesIfOneReportIsMalformed) {
-  record.add("a", report_of("a", 1), now_ms);
+  record.add("a", report_of("a"), 1, now_ms);
   record.add("b",
-             report_of("b", 1,
+             report_of("b",
                        [](message::NodeReport::Builder out) {
                          // Replaces the text `version` by a struct.
                          capnp::AnyStruct::Builder{out.getStatus()}
@@ -300,8 +317,8 @@ TEST_F(ClusterRecord, RendersTheOtherNodesIfOneReportIsMalformed) {
                              .initAs<message::ReportCursor>()
                              .setSecond(1);
                        }),
-             now_ms);
-  EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("name":"b","stale":true)"));
+             1, now_ms);
+  EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("name":"b","state":"unreachable")"));
   EXPECT_THAT(json({"a", "b"}), HasSubstr(R"("stale":false)"));
 }
 

@@ -97,6 +97,77 @@ class NodeActor : public testing::Test {
   std::optional<caf::error> exit_reason;
 };
 
+class Ask : public NodeActor {
+ protected:
+  /// Asks an actor on node b. Appends `name` and the reply's node, or the error, to `trace`.
+  frame ask(const std::string& name) {
+    auto* self = caf::actor_cast<listener*>(tested);
+    frame request;
+    post(tested, task{[&, name] {
+           request = self->ask<message::Heartbeat, message::Hello>(
+               {node_id_of("b"), node_key}, std::chrono::seconds{1}, [](auto) {},
+               [this, name](const auto& reply) {
+                 const std::string text =
+                     reply ? (*reply).body.getNode().cStr() : to_string(reply.error().code);
+                 trace += name + ":" + text + " ";
+               });
+         }});
+    world.run();
+    return request;
+  }
+
+  template <class Body>
+  bool reply_to(const frame& request, const std::function<void(typename Body::Builder)>& fill) {
+    const bool is_delivered = world.node()->registry->deliver(
+        make_frame<Body>({0, {node_id_of("b"), node_key}, request.head().from.actor, {}}, fill));
+    world.run();
+    return is_delivered;
+  }
+
+  bool reply_to(const frame& request, const char* node) {
+    return reply_to<message::Hello>(request, [node](auto hello) { hello.setNode(node); });
+  }
+};
+
+TEST_F(Ask, MatchesRepliesInAnyOrderAndDropsADuplicate) {
+  const auto first = ask("first");
+  const auto second = ask("second");
+  EXPECT_TRUE(reply_to(second, "y"));
+  EXPECT_TRUE(reply_to(first, "x"));
+  EXPECT_FALSE(reply_to(first, "z"));
+  world.advance(std::chrono::seconds{2});
+  EXPECT_EQ(trace, "second:y first:x ");
+}
+
+TEST_F(Ask, TimesOutDespiteAFrameOfAnotherTypeAndDropsALateReply) {
+  const auto request = ask("a");
+  reply_to<message::Leave>(request, [](auto) {});
+  world.advance(std::chrono::milliseconds{999});
+  EXPECT_EQ(trace, "");
+  world.advance(std::chrono::milliseconds{1});
+  EXPECT_FALSE(reply_to(request, "x"));
+  EXPECT_EQ(trace, "a:timed_out ");
+  EXPECT_FALSE(exit_reason);
+}
+
+TEST_F(Ask, ReportsAnUnsentRequestAndAMalformedReplyAtOnce) {
+  reply_to<message::Hello>(ask("a"), [](message::Hello::Builder hello) {
+    for (auto pointer : capnp::AnyStruct::Builder{std::move(hello)}.getPointerSection())
+      pointer.initAs<message::Heartbeat>();
+  });
+  world.network().send_result = errc::unreachable;
+  ask("b");
+  EXPECT_EQ(trace, "a:corrupted b:unreachable ");
+}
+
+TEST_F(Ask, EndsWithTheActor) {
+  const auto request = ask("a");
+  caf::anon_send_exit(tested, caf::exit_reason::kill);
+  world.run();
+  EXPECT_FALSE(reply_to(request, "x"));
+  EXPECT_EQ(trace, "");
+}
+
 TEST_F(NodeActor, DispatchesByTypeAndRunsDeferredWorkAfterBatch) {
   for (const auto* name : {"a", "b"})
     EXPECT_TRUE(deliver<message::Hello>([&](auto hello) { hello.setNode(name); }));

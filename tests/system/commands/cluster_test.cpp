@@ -275,7 +275,7 @@ TEST_F(Cluster, VerifiesTheIdentityOfTheRespondingNode) {
   }
   write_config("staging", "0.0.0.0:" + std::to_string(ports[3]));
   EXPECT_THAT(run("status").output, ContainsRegex("a +unreachable"));
-  EXPECT_EQ(run("members", {"remove", "--node", "b"}).code, 1);
+  EXPECT_EQ(run("nodes", {"remove", "b"}).code, 1);
 }
 
 // --config overrides UNDERSTUDY_CONFIG, which overrides the default file name. For example, an
@@ -286,7 +286,7 @@ TEST_F(Cluster, PrefersConfigOptionThenEnvironmentThenDefaultFile) {
       {"cluster"},
       {"status"},
       {"lead", "--node", "a"},
-      {"members", "remove", "--node", "a"},
+      {"nodes", "remove", "a"},
       {"losses", "--data", directory.path(), "--replay"},
       {"call", "counter", "x"}};
   const auto file_of = [](const test::run_result& command) {

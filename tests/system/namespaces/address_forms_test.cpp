@@ -59,13 +59,12 @@ TEST_F(AddressForms, MemberWithAnotherAddressIsFound) {
   write("d.toml", first + local_node("d", "127.0.0.1", 4));
   start("a", "a", "kv run --node a");
   ASSERT_TRUE(prints("a", "kv status", "leader"));
-  start("d", "a", "kv run --node d --config d.toml");
-  ASSERT_TRUE(prints("a", "kv members add --node d --config d.toml; echo code $?", "code 0"));
+  start("d", "a", "kv run --node d --config d.toml --join 127.0.0.1:7101");
   ASSERT_TRUE(prints("a", "curl -s 127.0.0.1:8104/readyz", "\"ready\""));
   stop("d", SIGKILL);
 
   write("d.toml", first + local_node("d", "127.0.0.1", 14));
-  start("d", "a", "kv run --node d --config d.toml");
+  start("d", "a", "kv run --node d --config d.toml --join 127.0.0.1:7101");
   EXPECT_TRUE(prints("a", "curl -s 127.0.0.1:8114/readyz", "\"ready\""));
   EXPECT_TRUE(prints("a", "kv nodes list --json", "127.0.0.1:7114"));
 }

@@ -118,12 +118,7 @@ TEST(PartitionedCluster, SupportsOperatorCommandsForOneOrAllPartitions) {
   EXPECT_EQ(all.code, 0) << all.output;
   EXPECT_EQ(led_by(cluster, "b"), 8) << all.output;
   EXPECT_EQ(cluster.command("a", "lead --node b --partition 8").code, 2);
-  const auto list = cluster.command("a", "members list");
-  EXPECT_EQ(list.code, 0);
-  EXPECT_THAT(list.output, ContainsRegex("b +voter +1 +leads 8 of 8"));
-  const auto removed = cluster.command("a", "members remove --node c");
-  EXPECT_EQ(removed.code, 0) << removed.output;
-  EXPECT_THAT(cluster.command("a", "members list").output, testing::Not(HasSubstr("c  ")));
+  EXPECT_THAT(cluster.command("a", "status").output, ContainsRegex("b +up +kv +leads 8 of 8"));
   EXPECT_THAT(cluster.http_get("a", "/metrics"),
               HasSubstr("understudy_leader_partitions{service=\"kv\"}"));
 }

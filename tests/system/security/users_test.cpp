@@ -74,7 +74,7 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
               StartsWith("401"));
   const auto certificate = credentials_in(cluster.authority.issue_user("reader"));
   EXPECT_THAT(cluster.https("GET /api/v1/status", "", "", "a", certificate), StartsWith("200"));
-  for (const std::string path : {"leaders/kv", "services/kv/members", "new"})
+  for (const std::string path : {"leaders/kv", "nodes/b/drain", "new"})
     EXPECT_THAT(cluster.https("POST /api/v1/" + path, cluster.bearer("writer"), "{}"),
                 StartsWith("403"));
 
@@ -238,7 +238,7 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
   const secure_cluster cluster{{"a", "b"}};
   EXPECT_EQ(std::filesystem::status(cluster.users_file()).permissions(),
             std::filesystem::perms{0600});
-  for (const auto* words : {"status", "members list", "lead --node a"}) {
+  for (const auto* words : {"status", "nodes list", "lead --node a"}) {
     const auto refused = cluster.command("a", words);
     EXPECT_EQ(refused.code, 1);
     EXPECT_THAT(refused.output, HasSubstr("set UNDERSTUDY_SECRET_FILE")) << words;
@@ -248,7 +248,7 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
     const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("writer")};
     EXPECT_EQ(cluster.command("a", "status").code, 0);
     EXPECT_EQ(cluster.command("a", R"(call Command '{"arguments":["SET","k","1"]}')").code, 0);
-    for (const auto* words : {"members remove --node b", "backup --to /dev/null"})
+    for (const auto* words : {"nodes remove b", "backup --to /dev/null"})
       EXPECT_THAT(cluster.command("a", words).output, HasSubstr("needs the role operate"));
     const test_authority other;
     const scoped_variable trust{"UNDERSTUDY_TLS", other.directory()};
@@ -261,10 +261,9 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
     EXPECT_THAT(refused.output, Not(HasSubstr(cluster.secrets.at("admin"))));
   }
   const scoped_variable certificate{"UNDERSTUDY_TLS", cluster.authority.issue_user("admin")};
-  EXPECT_EQ(cluster.command("a", "members promote --node b").code, 0);
+  EXPECT_EQ(cluster.command("a", "nodes undrain b").code, 0);
   EXPECT_TRUE(cluster.logs("audit: admin at 127.0.0.1:"));
-  EXPECT_THAT(cluster.output("a"),
-              HasSubstr(R"(POST /api/v1/services/kv/members {"action":"promote","node":"b"})"));
+  EXPECT_THAT(cluster.output("a"), HasSubstr("POST /api/v1/nodes/b/undrain"));
   EXPECT_EQ(cluster.command("a", "backup --to /dev/null").code, 0);
   EXPECT_TRUE(cluster.logs("requests backup"));
 }

@@ -233,14 +233,9 @@ TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {
   operated_cluster cluster{raft};
   cluster.write_everywhere("1");
   for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
-  // If a was the leader, the advice comes once a has stepped down.
-  process_cluster::command_result removal;
   EXPECT_TRUE(eventually([&] {
-    removal = cluster.command("a", "members remove --node b");
-    return removal.code != 1 || removal.output.find("kv has no majority") != std::string::npos;
+    return cluster.command("a", "status").output.find("command recover") != std::string::npos;
   }));
-  EXPECT_EQ(removal.code, 1);
-  EXPECT_THAT(removal.output, HasSubstr("`recover"));
   EXPECT_THAT(cluster.command("a", "recover --node a --yes").output, HasSubstr("a is running"));
   cluster.stop("a");
   for (const auto& refused : {cluster.command("a", "recover --node a </dev/null"),
@@ -290,12 +285,7 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
     ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
   }
   cluster.start("a");
-  for (const std::string node : {"b", "c"}) {
-    cluster.start_empty(node);
-    if (!is_raft) continue;
-    ASSERT_TRUE(cluster.succeeds("members add --node " + node));
-    ASSERT_TRUE(cluster.succeeds("members promote --node " + node));
-  }
+  for (const auto* node : {"b", "c"}) cluster.start_empty(node);
   ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));
   ASSERT_TRUE(cluster.wait_until_ready());
   cluster.kill_hard("a");
@@ -366,11 +356,7 @@ TEST_P(Recipe, ContinuesAfterAMajorityOfTheDisksIsLost) {
     ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
   }
   cluster.start("a");
-  for (const std::string node : {"b", "c"}) {
-    cluster.start_empty(node);
-    for (const std::string action : {"add", "promote"})
-      ASSERT_TRUE(!is_raft || cluster.succeeds("members " + action + " --node " + node));
-  }
+  for (const auto* node : {"b", "c"}) cluster.start_empty(node);
   ASSERT_TRUE(cluster.wait_until_ready());
   EXPECT_EQ(cluster.run("c", {"INCR", "x"}), "2");
 }
@@ -422,14 +408,17 @@ TEST(Recipes, RecoverTheLastCopyOfAWrite) {
 TEST(Recipes, TurnAWitnessIntoAVoterThatCanBeTheSurvivor) {
   operated_cluster cluster{raft + "witnesses = [\"c\"]\n"};
   ASSERT_EQ(cluster.run("a", {"SET", "x", "1"}), "OK");
-  ASSERT_TRUE(cluster.succeeds("members remove --node c"));
   cluster.stop("c");
   const auto refused = cluster.command("a", "recover --node c --yes");
   EXPECT_EQ(refused.code, 1);
   EXPECT_THAT(refused.output, HasSubstr("c is a witness of kv"));
-  cluster.start_empty("c");
-  ASSERT_TRUE(cluster.succeeds("members add --node c"));
-  ASSERT_TRUE(cluster.succeeds("members promote --node c"));
+  ASSERT_TRUE(cluster.succeeds("nodes remove c"));
+  fs::remove_all(cluster.data("c"));
+  cluster.join("c", "a");
+  ASSERT_TRUE(eventually([&] {
+    return cluster.http_get("a", "/api/v1/status").find(R"("c","kind":"voter")") !=
+           std::string::npos;
+  }));
   cluster.stop("c");
   const auto recovered = cluster.command("a", "recover --node c --yes");
   EXPECT_THAT(recovered.output, HasSubstr("WARNING: a is running"));

@@ -80,7 +80,8 @@ function nodeState(node, membership) {
 function placeCells(listed, hasZones) {
   if (!listed) return hasZones ? ["–", "–", "–"] : ["–", "–"];
   const rebuild = listed.rebuild_in_ms > 0 ? `rebuilt elsewhere in ${duration(listed.rebuild_in_ms)}` : listed.rebuild_in_ms === 0 && "a rebuild is due";
-  return [[listed.membership === "active" ? "active" : h("span.chip.warn", listed.membership), listed.in_metadata_group && h("small", "metadata group")],
+  return [[listed.membership === "active" ? "active" : h("span.chip.warn", listed.membership), listed.witness && h("small", "witness"),
+      listed.in_metadata_group && h("small", "metadata group")],
     ...hasZones ? [listed.zone || "–"] : [],
     [number(listed.replicas), listed.leaders > 0 && h("small", `leads ${number(listed.leaders)}`), rebuild && h("small", rebuild)]];
 }

@@ -89,7 +89,7 @@ function nodeSpans(cluster, name) {
   const spans = [];
   let wasSeen = false;
   cluster.timeline.forEach((phase, i) => {
-    const {reachable, leads, holds} = phase.nodes[name] ?? {};
+    const {reachable, leads, holds} = phase.nodes.find(each => each.name === name) ?? {};
     wasSeen ||= reachable;
     const end = cluster.timeline[i + 1]?.start_ms ?? Infinity;
     const [kind, text] = !reachable ? (wasSeen || (end === Infinity && reachable === false) ? ["down", "unreachable"] : ["absent", "not seen yet"])

@@ -20,15 +20,10 @@ using namespace std::chrono_literals;
 /// conflict in the log.
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
-bool has_node_changes(const fault_plan& plan) {
-  return std::ranges::any_of(plan.faults, changes_nodes, &fault::kind);
-}
-
 /// Returns the node program that runs the service with the settings of `combo`.
 node_program program_of(const std::function<understudy::service()>& factory,
-                        const combination& combo, vip_tracker& addresses, bool track_writes,
-                        bool is_elastic) {
-  auto config = simulated_config({}, {.elastic = is_elastic});
+                        const combination& combo, vip_tracker& addresses, bool track_writes) {
+  auto config = simulated_config();
   config.log.retain_bytes = retained_bytes;
   service_config service{.name = factory().name(),
                          .failover = combo.failover,
@@ -55,11 +50,10 @@ class simulated_testbed {
   simulated_testbed(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed, const workload& load, bool track_writes)
       : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
-        cluster_(
-            {.nodes = spec.nodes, .seed = seed, .plan = plan, .elastic = has_node_changes(plan)},
-            program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
-                       addresses_, track_writes, has_node_changes(plan)),
-            service_.name()),
+        cluster_({.nodes = spec.nodes, .seed = seed, .plan = plan},
+                 program_of(combo.is_stateful() ? spec.service : spec.stateless_service, combo,
+                            addresses_, track_writes),
+                 service_.name()),
         transport_(cluster_, combo, addresses_, service_.name(), track_writes),
         clients_(transport_, combo, service_, load, spec.clients, cluster_.world().random()) {
     addresses_.attach(cluster_.world());
@@ -117,8 +111,7 @@ std::string role_of(simulated_cluster& cluster, const combination& combo, std::s
   if (!host.running()) return "down";
   if (host.paused()) return "hung";
   std::string role = "ready";
-  for (const auto* replica : host.replicas())
-    if (replica->view().service != metadata_group_name) role = replica->view().role;
+  for (const auto* replica : host.replicas()) role = replica->view().role;
   // The simulator calls every replica that accepts writes a leader.
   if (combo.replication == replication_pattern::leaderless && role == "leader") role = "replica";
   return is_partitioned(cluster, node) ? role + ", partitioned" : role;

@@ -53,16 +53,5 @@ TEST(MemberStatus, ReportsPriorityOfEachMember) {
   EXPECT_EQ(reported, (std::map<std::string, unsigned>{{"a", 0}, {"b", 100}, {"c", 1}}));
 }
 
-TEST(MemberRemoval, KeepsOneVoterThatCanLead) {
-  sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 0}}}};
-  ASSERT_TRUE(run.wait_for_leader(2s));
-  run.sim().run_for(500ms);
-  const auto rejection = run.change("a", message::ConfChangeAction::REMOVE, "c");
-  EXPECT_EQ(rejection.status, change_outcome::kind::rejected) << rejection.text;
-  EXPECT_EQ(run.leader(), "c");
-  const auto removed = run.change("a", message::ConfChangeAction::REMOVE, "b");
-  EXPECT_EQ(removed.status, change_outcome::kind::done) << removed.text;
-}
-
 }  // namespace
 }  // namespace understudy::test

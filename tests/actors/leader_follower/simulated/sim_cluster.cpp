@@ -1,14 +1,12 @@
 #include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
 
-#include "actors/health/heartbeat_monitor.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/role_actor.hpp"
-#include "actors/leader_follower/role_supervisor.hpp"
+#include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
-#include "runtime/storage/redo/redo_log.hpp"
-#include "runtime/supervision/supervisor.hpp"
 #include "tests/actors/leader_follower/append_service.hpp"
 
 #include <algorithm>
@@ -25,60 +23,19 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using monitor_ptr = std::shared_ptr<caf::actor>;
-
-child_spec replica_child(const node_ptr& node, const monitor_ptr& monitor,
-                         const group& replica_group) {
-  const auto& partition = replica_group.partition;
-  return {.name = partition.is_sole() ? "replica" : "replica " + std::to_string(partition.index),
-          .start = [node, monitor, replica_group](caf::actor_system& system) {
-            auto watched = replica_group;
-            watched.monitor = *monitor;
-            return spawn_replica(system, node, std::move(watched));
-          }};
-}
-
-child_spec replicas_child(const node_ptr& node, const monitor_ptr& monitor, const group& common,
-                          std::uint32_t partitions) {
-  if (partitions == 1) return replica_child(node, monitor, common);
-  return {.name = "replicas",
-          .start = [node, monitor, common, partitions](caf::actor_system& system) {
-            supervisor_spec spec;
-            spec.name = "replicas";
-            for (std::uint32_t i = 0; i < partitions; ++i) {
-              auto replica_group = common;
-              replica_group.partition = {i, partitions};
-              spec.children.push_back(replica_child(node, monitor, replica_group));
-            }
-            return spawn_supervisor(system, node, std::move(spec)).root;
-          }};
-}
-
-/// Builds a node program like an application's, but with limits that no configuration file allows,
-/// such as kilobyte-sized snapshots and a tiny log cache.
-node_program program_with(const cluster_options& how, group_limits limits,
-                          acknowledge_policy acknowledge) {
-  group common{.service = append_service(), .limits = limits, .acknowledge = acknowledge};
-  for (const auto& name : witnesses_of(how)) common.witnesses.push_back(node_id_of(name));
-  return [common, how](caf::actor_system& system, const node_ptr& node) {
-    auto view = *node->view();
-    ++view.version;
-    for (const auto& [name, priority] : how.priorities)
-      view.priorities[node_id_of(name)] = priority;
-    node->views->publish(std::move(view));
-    node->redo = std::make_shared<redo_log>(node->ports, node->loop,
-                                            redo_options{.bytes = 32u << 10, .saved_syncs_min = 4});
-    auto monitor = std::make_shared<caf::actor>();
-    supervisor_spec spec;
-    spec.name = "node " + node->name;
-    spec.strategy = strategy::rest_for_one;
-    spec.children.push_back({.name = "heartbeat monitor", .start = [node, monitor](auto& with) {
-                               *monitor = spawn_heartbeat_monitor(with, node, nullptr);
-                               return *monitor;
-                             }});
-    spec.children.push_back(replicas_child(node, monitor, common, how.partitions));
-    return spawn_supervisor(system, node, std::move(spec)).root;
-  };
+/// Returns the program of an application, with limits that no configuration file allows, such as
+/// kilobyte-sized snapshots and a tiny log cache.
+node_program program_with(const cluster_options& how, const group_limits& limits,
+                          const acknowledge_policy& acknowledge) {
+  auto config = simulated_config("lists", how);
+  config.log.segment_bytes = 32u << 10;  // The size of the redo log.
+  auto& settings = config.services.front();
+  settings.acknowledge = acknowledge.mode;
+  settings.in_sync_lag = std::chrono::ceil<std::chrono::milliseconds>(acknowledge.in_sync_lag);
+  settings.read_lease = acknowledge.read_lease;
+  settings.clock_drift_ppm = acknowledge.clock_drift_ppm;
+  return make_program({.name = "lists", .services = {append_service()}}, config, {},
+                      [limits](group_limits& adjusted) { adjusted = limits; });
 }
 
 std::string replica_name(const std::string& node, const partition_id& replica_group) {
@@ -89,7 +46,6 @@ std::string replica_name(const std::string& node, const partition_id& replica_gr
 
 sim_cluster::sim_cluster(cluster_options how, group_limits limits, acknowledge_policy acknowledge)
     : work_(std::make_shared<workload>()),
-      witnesses_(witnesses_of(how)),
       cluster_(how, program_with(how, limits, acknowledge), "lists",
                make_partitioning(append_service(), how.partitions)) {
   work_->service_mode = acknowledge.mode;
@@ -126,31 +82,28 @@ void sim_cluster::run() {
   while (sim().now() < until) {
     sim().run_for(100ms);
     start_clients();
-    if (conf_change_work_->running) start_conf_change_drivers();
+    if (changes_members_ && sim().random().bernoulli(0.3)) drain_or_undrain_any_node();
   }
-  if (conf_change_work_->running) make_all_voters();
+  if (changes_members_) make_all_voters();
   heal_and_expect_progress();
 }
 
 void sim_cluster::start_conf_changes() {
-  if (!wait_for_leader(5s)) sim().fail("no leader before the first change of members");
-  cluster_.start_spares();
-  conf_change_work_->nodes = sim().nodes();
-  conf_change_work_->witnesses = witnesses_;
-  conf_change_work_->random = &sim().random();
-  conf_change_work_->running = true;
-  start_conf_change_drivers();
+  if (!cluster_.wait_for_moves()) sim().fail("the first view is not committed");
+  changes_members_ = true;
 }
 
-void sim_cluster::start_conf_change_drivers() {
-  for (const auto& name : sim().nodes()) {
-    auto& node = sim().node(name);
-    if (!node.running() || drivers_at_[name] == node.start_count()) continue;
-    drivers_at_[name] = node.start_count();
-    node.spawn([this](caf::actor_system& system, const node_ptr& context) -> caf::actor {
-      return system.spawn<conf_change_driver>(context, conf_change_work_);
-    });
-  }
+void sim_cluster::drain_or_undrain_any_node() {
+  auto& random = sim().random();
+  const auto any_node = [&] { return sim().nodes()[random.between(0, sim().nodes().size() - 1)]; };
+  const auto changed = any_node();
+  const bool drains = random.bernoulli(0.45);
+  auto& sender = sim().node(any_node());
+  if (!sender.running() || sender.paused()) return;
+  const auto fill = [&](message::ClusterCommand::Builder command) {
+    drains ? command.setDrain(changed) : command.setUndrain(changed);
+  };
+  sender.call([&] { send_cluster_command(*sender.context(), fill, [](auto) {}); });
 }
 
 std::shared_ptr<disk> sim_cluster::disk_of(const std::string& node) {
@@ -178,34 +131,12 @@ std::string sim_cluster::describe_replicas() {
 /// faults left behind.
 void sim_cluster::make_all_voters() {
   sim().heal_all();
-  conf_change_work_->never_remove = true;
-  // Removals that are already in flight complete within the drivers' longest timeout.
-  const auto settled = sim().now() + 2s;
-  const auto until = sim().now() + 30s;
-  while (sim().now() < settled || cluster_.voter_count() < sim().nodes().size()) {
-    if (sim().now() > until)
-      sim().fail("not every node became a voter within 30 s after healing: " + describe_replicas());
-    sim().run_for(50ms);
-    start_clients();
-    start_conf_change_drivers();
-  }
-  conf_change_work_->running = false;
-}
-
-change_outcome sim_cluster::change(const std::string& at, message::ConfChangeAction action,
-                                   const std::string& node, bool witness,
-                                   std::chrono::milliseconds timeout) {
-  auto ended = std::make_shared<std::optional<change_outcome>>();
-  const bool exists = std::ranges::find(sim().nodes(), node) != sim().nodes().end();
-  const auto address = exists ? node + ".example:7101" : "";
-  sim().node(at).spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
-    return system.spawn<conf_change_submitter>(
-        context, members_client::change_request{"lists", {}, action, node, address, witness},
-        timeout, ended);
-  });
-  (void)sim().run_until([&] { return ended->has_value(); }, timeout + 1s);
-  return ended->value_or(
-      change_outcome{change_outcome::kind::unknown, "the submitting node is down"});
+  sim().run_for(timing{}.request_timeout + 1s);  // The nodes repeat a drain until its timeout.
+  start_clients();
+  for (const auto& name : sim().nodes()) cluster_.set_membership(name, node_membership::active);
+  const auto all_vote = [this] { return cluster_.voter_count() == sim().nodes().size(); };
+  if (!cluster_.wait_for_moves() || !cluster_.advance_until(all_vote, 5s))
+    sim().fail("not every node became a voter after healing: " + describe_replicas());
 }
 
 void sim_cluster::heal_and_expect_progress() {
@@ -269,8 +200,9 @@ void sim_cluster::read_everything() {
 void sim_cluster::check_final_states() {
   final_states_by_node ends;
   std::map<std::string, std::vector<journaled_loss>> journals;
+  const auto view = cluster_.view();
   for (const auto& node : sim().nodes()) {
-    if (std::ranges::find(witnesses_, node) != witnesses_.end()) continue;
+    if (view->find(node_id_of(node))->is_witness) continue;
     ends.emplace(node, final_states_of(node));
     journals.emplace(node, journaled_losses(node));
   }

@@ -13,7 +13,6 @@
 #include <understudy/simulated_cluster.hpp>
 
 #include "actors/leader_follower/group.hpp"
-#include "tests/actors/leader_follower/simulated/conf_change_driver.hpp"
 #include "tests/actors/leader_follower/simulated/list_client.hpp"
 #include "tests/actors/leader_follower/simulated/loss_reconciliation.hpp"
 #include "tests/actors/leader_follower/simulated/truncation_observer.hpp"
@@ -59,7 +58,6 @@ class sim_cluster {
   simulated_cluster& cluster() { return cluster_; }
   simulation& sim() { return cluster_.world(); }
   workload& work() { return *work_; }
-  conf_change_workload& conf_change_work() { return *conf_change_work_; }
 
   /// Starts a client on every running node that has none.
   void start_clients();
@@ -67,13 +65,9 @@ class sim_cluster {
   std::uint64_t leader_epoch() const;
   /// Runs until a leader of a newer epoch is elected. Returns false if `limit` passes first.
   bool wait_for_leader(duration limit);
-  /// Starts the spare nodes, and starts a driver of random membership changes on every running
-  /// node.
+  /// Makes run() drain and undrain random nodes, which changes the members of the groups.
   void start_conf_changes();
-  /// Submits one membership change at node `at` and waits for the outcome.
-  change_outcome change(const std::string& at, message::ConfChangeAction action,
-                        const std::string& node, bool witness = false,
-                        std::chrono::milliseconds timeout = std::chrono::seconds{3});
+
   /// Plays the fault plan while clients run, then calls heal_and_expect_progress().
   void run();
   /// Restarts all failed nodes and ends all faults. Fails the run unless requests complete again.
@@ -104,7 +98,7 @@ class sim_cluster {
   using final_states_by_node = std::map<std::string, std::vector<final_state>>;
 
   bool all_wait_for_commit() const;
-  void start_conf_change_drivers();
+  void drain_or_undrain_any_node();
   void make_all_voters();
   /// Returns one line per running replica, for failure messages.
   std::string describe_replicas();
@@ -122,11 +116,7 @@ class sim_cluster {
   std::vector<std::string> loss_directories_of(const std::string& node);
 
   std::shared_ptr<workload> work_;
-  std::shared_ptr<conf_change_workload> conf_change_work_ =
-      std::make_shared<conf_change_workload>();
-  /// Maps each node to the start count at which its driver was spawned.
-  std::map<std::string, std::uint64_t> drivers_at_;
-  std::vector<std::string> witnesses_;
+  bool changes_members_ = false;
   simulated_cluster cluster_;
   final_lists final_;
   truncation_observer truncations_;

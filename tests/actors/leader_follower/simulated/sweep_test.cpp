@@ -66,12 +66,6 @@ cluster_options lossy(std::size_t nodes) {
   return how;
 }
 
-/// Adds spare nodes that membership changes can bring into the group.
-cluster_options with_spares(cluster_options how, std::size_t spares) {
-  how.spares = spares;
-  return how;
-}
-
 /// Returns options for a four-second run that injects only the given kinds of faults.
 cluster_options only(std::size_t nodes, const std::vector<fault_kind>& kinds, duration shortest,
                      duration longest) {
@@ -245,24 +239,8 @@ std::vector<sweep_kind> kinds_of_faults() {
        synced_at_intervals(small_segments()), async},
       {"ThreePowerlessInterval", 30, with_power_losses(3), synced_at_intervals(tiny_snapshots())},
       {"FivePowerlessInterval", 20, with_power_losses(5), synced_at_intervals(tiny_snapshots())},
-      {"ThreeStormMembers",
-       30,
-       with_spares(lossy(3), 2),
-       tiny_snapshots(),
-       {},
-       {},
-       false,
-       false,
-       true},
-      {"FiveStormMembers",
-       20,
-       with_spares(stormy(5), 1),
-       small_segments(),
-       {},
-       {},
-       false,
-       false,
-       true}};
+      {"FiveLoseDisksMembers", 30, lossy(5), tiny_snapshots(), {}, {}, false, false, true},
+      {"ThreeStormMembers", 20, stormy(3), small_segments(), {}, {}, false, false, true}};
 }
 
 /// Returns the sweeps that combine per-request modes, stale reads, membership changes, snapshots,
@@ -271,11 +249,10 @@ std::vector<sweep_kind> kinds_of_everything() {
   using mode = acknowledgement;
   const acknowledge_policy async{.mode = mode::async, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
-  sweep_kind three{"ThreeStormEverything", 20, with_spares(without_disk_loss(stormy(3)), 2),
-                   tiny_snapshots(), async};
-  sweep_kind five{"FiveStormEverything", 20,
-                  with_witnesses(with_spares(with_priorities(stormy(5)), 1), 1), tiny_snapshots(),
-                  async};
+  sweep_kind three{"ThreeStormEverything", 20, without_disk_loss(stormy(3)), tiny_snapshots(),
+                   async};
+  sweep_kind five{"FiveStormEverything", 20, with_witnesses(with_priorities(stormy(5)), 1),
+                  tiny_snapshots(), async};
   sweep_kind large{"ThreeStormEverythingLarge", 20, holding_large(three.how), tight(), async};
   for (auto* kind : {&three, &five, &large}) {
     kind->modes = mixed;

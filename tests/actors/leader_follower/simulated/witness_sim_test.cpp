@@ -16,10 +16,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-using action = message::ConfChangeAction;
-
 cluster_options with_a_witness() {
-  return {.spares = 1, .seed = test_seed(), .witnesses = 1};
+  return {.seed = test_seed(), .witnesses = 1};
 }
 
 // Nodes a and b are full replicas, and node c is the witness.
@@ -213,35 +211,38 @@ TEST_F(Witness, DoesNotServeReadReceivedBeforeLearningItsRole) {
 // A witness's log has the same indexes and epochs as a full replica's log, so log matching alone
 // cannot detect the missing data.
 TEST_F(Witness, DirectoryCannotBeReusedForFullReplica) {
-  EXPECT_EQ(cluster.change(cluster.leader(), action::REMOVE, "c").status,
-            change_outcome::kind::done);
-  EXPECT_EQ(cluster.change(cluster.leader(), action::ADD, "c").status, change_outcome::kind::done);
-  cluster.sim().run_for(3s);
-  EXPECT_GT(reached(coverage_point::witness_directory_mismatch), 0u);
-  EXPECT_NE(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
-            change_outcome::kind::done);
-  cluster.sim().node("c").restart_empty();
-  cluster.sim().run_for(3s);
-  EXPECT_EQ(cluster.change(cluster.leader(), action::PROMOTE, "c").status,
-            change_outcome::kind::done);
-  EXPECT_FALSE(is_marked_as_witness("c"));
-  cluster.work().stopped = true;
-  cluster.sim().run_for(1s);
-  EXPECT_GT(records_of("c"), 0u);
+  auto& replica = cluster.sim().node(other);
+  auto& witness = cluster.sim().node("c");
+  replica.kill();
+  witness.kill();
+  replica.disk().restore(witness.disk().back_up(), /*copied=*/false);
+  for (auto* each : {&replica, &witness}) each->start();
+  EXPECT_TRUE(cluster.sim().run_until(
+      [&] { return reached(coverage_point::witness_directory_mismatch) > 0; }, 5s));
+  EXPECT_TRUE(is_marked_as_witness(other));
 }
 
-TEST_F(Witness, IsAddedAndPromotedLikeFullReplica) {
-  cluster.cluster().start_spares();
-  const auto added = cluster.change(cluster.leader(), action::ADD, "d", true);
-  ASSERT_EQ(added.status, change_outcome::kind::done) << added.text;
-  cluster.sim().run_for(1s);
-  const auto promoted = cluster.change(cluster.leader(), action::PROMOTE, "d");
-  ASSERT_EQ(promoted.status, change_outcome::kind::done) << promoted.text;
-  EXPECT_EQ(cluster.cluster().voter_count(), 4u);
+TEST_F(Witness, IsReplacedByANodeThatJoinsAsAWitness) {
+  auto& nodes = cluster.cluster();
+  nodes.node("c").crash();
+  nodes.join("d", {}, /*as_witness=*/true);
+  nodes.set_membership("c", node_membership::leaving);
+  ASSERT_TRUE(nodes.wait_for_moves());
+  EXPECT_EQ(nodes.members(), (std::vector<std::string>{"a", "b", "d"}));
   EXPECT_TRUE(is_marked_as_witness("d"));
-  cluster.work().stopped = true;
-  cluster.sim().run_for(1s);
+  nodes.node(cluster.leader()).kill();
+  ASSERT_TRUE(cluster.wait_for_leader(3s));
+  EXPECT_TRUE(makes_progress());
   EXPECT_EQ(records_of("d"), 0u);
+}
+
+TEST_F(Witness, IsReplacedByAFullReplicaThatGetsTheRecords) {
+  auto& nodes = cluster.cluster();
+  nodes.join("d");
+  nodes.set_membership("c", node_membership::leaving);
+  ASSERT_TRUE(nodes.wait_for_moves());
+  EXPECT_EQ(nodes.members(), (std::vector<std::string>{"a", "b", "d"}));
+  EXPECT_GT(records_of("d"), 0u);
 }
 
 class WitnessWithCompactedLog : public Witness {

@@ -1,7 +1,9 @@
-#include "actors/status/cluster_status.hpp"
+#include "apps/cli/cluster_status.hpp"
 
-#include "actors/http/admin_client.hpp"
+#include "actors/http/dashboard_api.hpp"
 #include "actors/status/partition_status.hpp"
+#include "actors/status/verdict.hpp"
+#include "apps/cli/admin_client.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/json/json.hpp"
 
@@ -16,15 +18,6 @@ namespace {
 using cluster_status = message::ClusterStatus;
 
 constexpr std::chrono::milliseconds node_query_timeout{2500};
-
-/// Returns true if `group` is the status of the leader or active node, or of a follower whose
-/// leader was not queried.
-bool is_authoritative(cluster_status::Reader cluster, cluster_status::Node::Reader node,
-                      message::ServiceStatus::Reader group) {
-  if (group.getRole() == message::Role::ACTIVE || is_led_by(group, node.getNode())) return true;
-  if (group.getRole() == message::Role::PROXY) return false;  // A proxy may name a former leader.
-  return group.getLeader().size() > 0 && !was_queried(cluster, group.getLeader());
-}
 
 /// Returns the cluster id that `node` has reported, or the null id.
 cluster_id reported_id(cluster_status::Node::Reader node) {
@@ -41,6 +34,44 @@ void exclude_former_members(cluster_status::Builder cluster) {
       node.setError(former_member_text(node.getNode().cStr(), other.getNode().cStr()));
       node.disownStatus();
     }
+}
+
+/// Stores the contact's document in `out`. Returns false if there is no such document.
+bool fetch_document(const discovered_cluster& cluster, cluster_status::Builder out) {
+  const auto* contact = cluster.config.find_node(cluster.contact);
+  if (contact == nullptr) return false;
+  const http_request request{"GET", std::string{cluster_path}, "", {{"status", "true"}}};
+  const auto response = call_node(cluster.config, *contact, request, node_query_timeout);
+  return response && (*response).status == 200 &&
+         from_json((*response).body, out, unknown_fields::skip);
+}
+
+/// Derives the findings and the nodes' states from the statuses in `out`, and drops the contact's
+/// opinion of the services.
+void reassess(const discovered_cluster& cluster, cluster_status::Builder out) {
+  std::vector<node_observation> observations;
+  for (auto node : out.asReader().getNodes()) {
+    // A node without an admin address was not asked.
+    if (const auto* listed = cluster.config.find_node(node.getNode().cStr());
+        !node.getReachable() && listed != nullptr && listed->admin.port == 0)
+      continue;
+    observations.push_back({node.getNode()});
+    if (node.getReachable()) observations.back().status = node.getStatus();
+  }
+  auto layout = layout_of(cluster.config);
+  layout.adopt(cluster.view);
+  const auto health = assess_cluster(layout, observations);
+  write_findings(out, health);
+  out.disownServices();
+  for (auto node : out.getNodes()) {
+    const auto found =
+        std::ranges::find(health.nodes, std::string_view{node.getNode().cStr()},
+                          [](const auto& each) { return std::string_view{each.name}; });
+    if (found == health.nodes.end()) continue;
+    node.setState(name_of(found->presence));
+    node.setMember(found->is_member);
+    node.setStale(!node.getReachable());
+  }
 }
 
 }  // namespace
@@ -62,15 +93,7 @@ status query_node_status(const cluster_config& config, const node_config& node,
                                           "user's rights with `users list`"};
   if (response->status != 200)
     return failure{errc::unreachable, "the node responded with " + response->body};
-  if (auto read = from_json(response->body, out.initStatus(), unknown_fields::skip); !read)
-    return read;
-  // Older versions do not reject misdirected requests, so check the identity of the responder.
-  const auto reported = out.getStatus().asReader();
-  if (reported.getNode() != node.name || reported.getCluster() != config.name)
-    return failure{errc::unreachable, std::string{"node "} + reported.getNode().cStr() +
-                                          " of cluster " + reported.getCluster().cStr() +
-                                          " responds at this node's address"};
-  return done{};
+  return from_json(response->body, out.initStatus(), unknown_fields::skip);
 }
 
 std::string total_failure_of(cluster_status::Reader cluster) {
@@ -80,24 +103,29 @@ std::string total_failure_of(cluster_status::Reader cluster) {
   return std::string{"node "} + first.getNode().cStr() + ": " + first.getError().cStr();
 }
 
-bool was_queried(cluster_status::Reader cluster, capnp::Text::Reader name) {
-  for (auto node : cluster.getNodes())
-    if (node.getNode() == name) return true;
-  return false;
-}
-
-void collect_cluster_status(const cluster_config& config, cluster_status::Builder out) {
-  out.setCluster(config.name);
-  auto nodes = out.initNodes(static_cast<unsigned>(config.nodes.size()));
-  for (unsigned i = 0; i < nodes.size(); ++i) {
-    nodes[i].setNode(config.nodes[i].name);
-    auto queried = query_node_status(config, config.nodes[i], nodes[i]);
-    nodes[i].setReachable(static_cast<bool>(queried));
+void collect_cluster_status(const discovered_cluster& cluster, cluster_status::Builder out) {
+  const auto& config = cluster.config;
+  bool is_assessed = fetch_document(cluster, out);
+  if (!is_assessed) {
+    out.setCluster(config.name);
+    for (unsigned i = 0; auto node : out.initNodes(static_cast<unsigned>(config.nodes.size()))) {
+      node.setName(config.nodes[i].name);
+      node.setNode(config.nodes[i++].name);
+    }
+  }
+  for (auto node : out.getNodes()) {
+    if (node.hasStatus()) continue;
+    const auto* listed = config.find_node(node.getNode().cStr());
+    const auto queried = listed != nullptr ? query_node_status(config, *listed, node)
+                                           : failure{errc::not_found, "the node has just joined"};
+    is_assessed = is_assessed && node.getReachable() == static_cast<bool>(queried);
+    node.setReachable(static_cast<bool>(queried));
     if (queried) continue;
-    nodes[i].disownStatus();
-    nodes[i].setError(queried.error().text);
+    node.disownStatus();
+    node.setError(queried.error().text);
   }
   exclude_foreign_nodes(out);
+  if (!is_assessed) reassess(cluster, out);
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
@@ -142,7 +170,8 @@ std::optional<message::ServiceStatus::Reader> leader_of(cluster_status::Reader c
   for (auto node : cluster.getNodes())
     for (auto group : groups_of(node))
       if (std::string_view{group.getName().cStr()} == service &&
-          group.getPartition() == partition && is_authoritative(cluster, node, group) &&
+          group.getPartition() == partition &&
+          (group.getRole() == message::Role::ACTIVE || is_led_by(group, node.getNode())) &&
           (!newest || newest->getEpoch() < group.getEpoch()))
         newest = group;
   return newest;
@@ -153,22 +182,6 @@ const pattern_labels& vocabulary_of(const cluster_config& config, std::string_vi
   return traits_of(settings == nullptr ? replication_pattern::leader_follower
                                        : settings->replication)
       .labels;
-}
-
-std::string validate_node_name(const cluster_config& config, cluster_status::Reader cluster,
-                               const std::string& service, const std::string& node) {
-  if (config.find_node(node) != nullptr || has_member(cluster, service, node)) return {};
-  return config.file + ": there is no node " + node +
-         ", and no reachable node lists it as a member of " + service;
-}
-
-bool has_member(cluster_status::Reader cluster, std::string_view service, std::string_view name) {
-  for (auto node : cluster.getNodes())
-    for (auto group : groups_of(node))
-      if (group.getName().cStr() == service)
-        for (auto member : group.getMembers())
-          if (member.getName().cStr() == name) return true;
-  return false;
 }
 
 }  // namespace understudy

@@ -1,18 +1,18 @@
-#include "actors/http/admin_client.hpp"
+#include "apps/cli/admin_client.hpp"
 
 #include "actors/http/admin_responses.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/json/json.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
 #include <utility>
 
+#include "messages/http.capnp.h"
+
 namespace understudy {
 
 namespace {
-
-constexpr const char* target_node_header = "Understudy-Node";
-constexpr int http_misdirected_request = 421;
 
 /// Returns true if the node is starting or stopping and therefore did not execute the request.
 bool is_not_serving(const http_response& response) {
@@ -22,24 +22,6 @@ bool is_not_serving(const http_response& response) {
 
 }  // namespace
 
-std::optional<http_response> reject_if_misdirected(const node_context& node,
-                                                   const http_request& request) {
-  const auto target = request.headers.find(target_node_header);
-  if (target == request.headers.end() || target->second == node.cluster + "/" + node.name)
-    return std::nullopt;
-  return error_response(http_misdirected_request,
-                        "this is node " + node.name + " of cluster " + node.cluster);
-}
-
-node_config contact_of(const peer& node) {
-  node_config contact;
-  contact.name = node.name;
-  contact.certificate_name = node.certificate_name;
-  if (const auto address = parse_endpoint(node.address)) contact.address = *address;
-  if (const auto admin = parse_endpoint(node.admin)) contact.admin = *admin;
-  return contact;
-}
-
 std::vector<const node_config*> admin_nodes(const cluster_config& config,
                                             const std::string& only_node) {
   std::vector<const node_config*> nodes;
@@ -47,10 +29,6 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
     if (node.admin.port != 0 && (only_node.empty() || only_node == node.name))
       nodes.push_back(&node);
   return nodes;
-}
-
-std::string dashboard_url(const cluster_config& config, const node_config& node) {
-  return (config.uses_tls() ? "https://" : "http://") + to_string(admin_endpoint(node)) + "/";
 }
 
 result<http_response> call_node(const cluster_config& config, const node_config& node,
@@ -83,6 +61,20 @@ result<http_response> call_first_reachable(const cluster_config& config,
     if (reached && !(response && is_not_serving(*response))) return response;
   }
   return response;
+}
+
+std::string explanation_in(const http_response& response) {
+  if (response.status == 401)
+    return "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a user's "
+           "secret";
+  capnp::MallocMessageBuilder outcome_arena, error_arena;
+  auto outcome = outcome_arena.initRoot<message::HttpOutcome>();
+  if (from_json(response.body, outcome, unknown_fields::skip) && outcome.hasText())
+    return outcome.getText().cStr();
+  auto error = error_arena.initRoot<message::HttpError>();
+  if (from_json(response.body, error, unknown_fields::skip) && error.hasError())
+    return error.getError().cStr();
+  return "the node responded with " + response.body;
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

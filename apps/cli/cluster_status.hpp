@@ -1,11 +1,10 @@
 #pragma once
-/// Collects the status of all nodes over HTTP, and provides queries on the result for the CLI
-/// commands. Collection blocks.
-///
-/// The nodes of `config` are queried. A command first replaces the nodes of the configuration file
-/// by the nodes of the cluster view (apps/cli/commands/discovery.hpp).
+/// Fetches the status document of a cluster for the commands, and provides queries on the document.
+/// Fetching blocks.
 
 #include <understudy/config.hpp>
+
+#include "apps/cli/commands/discovery.hpp"
 
 #include <optional>
 #include <string>
@@ -24,9 +23,10 @@ inline constexpr const char* access_denied_prefix = "access denied: ";
 status query_node_status(const cluster_config& config, const node_config& node,
                          message::ClusterStatus::Node::Builder out);
 
-/// Queries the configured nodes sequentially. A node that does not respond is listed as
-/// unreachable, with the error.
-void collect_cluster_status(const cluster_config& config, message::ClusterStatus::Builder out);
+/// Reads the document from the node that discovery has chosen. The nodes whose status that document
+/// lacks are asked one by one, because the contact may be cut off from them. A node that does not
+/// respond is listed as unreachable, with the error.
+void collect_cluster_status(const discovered_cluster& cluster, message::ClusterStatus::Builder out);
 
 /// Marks the nodes that belong to another cluster with the same name as unreachable, and discards
 /// their status. The cluster id that the most nodes report counts as the correct id. If two ids
@@ -37,9 +37,7 @@ void exclude_foreign_nodes(message::ClusterStatus::Builder cluster);
 std::vector<message::ServiceStatus::Reader> groups_of(message::ClusterStatus::Node::Reader node);
 
 /// Returns the status of one partition of `service` as reported by the leader (or active node) with
-/// the highest epoch. Returns nullopt if no leader is known. A leader that is absent from the
-/// configuration file was not queried, so a follower's status is returned instead, with an empty
-/// `replicas` list.
+/// the highest epoch. Returns nullopt if no leader is known.
 std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::Reader cluster,
                                                         std::string_view service,
                                                         std::uint32_t partition = 0);
@@ -48,19 +46,7 @@ std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::
 /// has failed. Otherwise returns an empty string.
 std::string total_failure_of(message::ClusterStatus::Reader cluster);
 
-/// Returns true if the node `name` is in the configuration file and was therefore queried.
-bool was_queried(message::ClusterStatus::Reader cluster, capnp::Text::Reader name);
-
-/// Returns true if a reachable node lists `name` as a member of any group of the service.
-bool has_member(message::ClusterStatus::Reader cluster, std::string_view service,
-                std::string_view name);
-
 /// Returns the display labels for the replication pattern of the service.
 const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service);
-
-/// Returns an error message if `node` is neither in the configuration file nor a known member of
-/// the service, otherwise an empty string.
-std::string validate_node_name(const cluster_config& config, message::ClusterStatus::Reader cluster,
-                               const std::string& service, const std::string& node);
 
 }  // namespace understudy

@@ -2,29 +2,18 @@
 /// A blocking HTTP client for the admin API of a node, used by the CLI commands.
 ///
 /// Each request names the intended cluster and node in the Understudy-Node header. A different node
-/// at the same address rejects the request with status 421. Nodes that run a version before 0.2
-/// ignore the header. The credentials come from the environment (client_credentials.hpp).
+/// at the same address rejects the request with status 421. The credentials come from the
+/// environment (client_credentials.hpp).
 
 #include <understudy/config.hpp>
 
+#include "runtime/cluster/node_contact.hpp"
 #include "runtime/net/http/message.hpp"
-#include "runtime/node/context.hpp"
 
-#include <optional>
 #include <string>
 #include <vector>
 
 namespace understudy {
-
-/// The Content-Type of a response that is a Cap'n Proto message.
-inline constexpr const char* capnp_content_type = "application/x-capnp";
-
-/// Returns a 421 response if the request names a different node or cluster, otherwise nullopt.
-std::optional<http_response> reject_if_misdirected(const node_context& node,
-                                                   const http_request& request);
-
-/// Returns the name, the addresses and the certificate name of a node of the cluster view.
-node_config contact_of(const peer& node);
 
 /// Returns the nodes that have an admin address. A non-empty `only_node` restricts the result to
 /// the node with that name.
@@ -44,9 +33,8 @@ result<http_response> call_first_reachable(const cluster_config& config,
                                            const http_request& request,
                                            std::chrono::milliseconds timeout);
 
-/// Returns the address of the node's dashboard, such as "https://a.example:8101/". The node must
-/// have an admin address.
-std::string dashboard_url(const cluster_config& config, const node_config& node);
+/// Returns the sentence for the operator in a response that is an error or a message::HttpOutcome.
+std::string explanation_in(const http_response& response);
 
 /// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);

@@ -1,6 +1,6 @@
 // Unit tests for the cluster view that operator commands build from status responses: responses
 // from another cluster with the same name are excluded.
-#include "actors/status/cluster_status.hpp"
+#include "apps/cli/cluster_status.hpp"
 
 #include <capnp/message.h>
 #include <gmock/gmock.h>

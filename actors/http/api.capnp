@@ -1,0 +1,111 @@
+@0xa8f2d6c41e7b9530;
+# The bodies of the HTTP API, apart from the status (actors/status/cluster_status.capnp) and the
+# small bodies of messages/http.capnp. The JSON keys are given by $Json.name.
+
+using Cxx = import "/capnp/c++.capnp";
+using Json = import "/capnp/compat/json.capnp";
+using Http = import "/messages/http.capnp";
+using Loss = import "/messages/loss.capnp".Loss;
+$Cxx.namespace("understudy::message");
+
+struct ServiceList {         # The response to GET /api/v1/services.
+  services @0 :List(Service);
+  nodes @1 :List(Node);      # The nodes that have an admin address.
+
+  struct Service {
+    name @0 :Text;
+    classId @1 :Text $Json.name("class");  # Only for a singleton.
+    replication @2 :Text;
+    requests @3 :List(Text);
+    entities @4 :List(Entity);
+  }
+
+  struct Entity {
+    name @0 :Text;
+    classId @1 :Text $Json.name("class");
+    publicState @2 :Bool $Json.name("public_state");
+    requests @3 :List(Text);
+    readOnly @4 :List(Text) $Json.name("read_only");
+  }
+
+  struct Node {
+    identity @0 :Text;       # CLUSTER/NODE
+    admin @1 :Text;
+    certificateName @2 :Text $Json.name("certificate_name");
+  }
+}
+
+struct DeadLetterList {      # The response to GET /api/v1/dead-letters/SERVICE.
+  total @0 :UInt64;
+  deadLetters @1 :List(Letter) $Json.name("dead_letters");
+  cursor @2 :Text;           # Selects the next page. Not set on the last page.
+
+  struct Letter {
+    id @0 :Text;
+    kind @1 :Text;           # message | answer | timer | effect
+    from @2 :Text;
+    to @3 :Text;
+    type @4 :Text;
+    body @5 :Text $Http.embedded;  # null if the message has no JSON form.
+    failure @6 :Text;
+    failedMillis @7 :Int64 $Json.name("failed_ms");
+    crashed @8 :Bool;
+  }
+}
+
+struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.
+  node @0 :Text;             # The name of the node that should become the leader.
+}
+
+struct TokenRequest {        # The body of POST /api/v1/tokens.
+  validSeconds @0 :Int64 = 86400 $Json.name("valid_seconds");
+  replaces @1 :Text;         # The node that the token may replace, or empty.
+  authority @2 :Text;        # The certificate authority's key and certificate, or empty.
+}
+
+struct TokenReply {
+  token @0 :Text;
+}
+
+struct NodeCommandReply {    # The response to POST /api/v1/nodes/NAME/ACTION, unless that has failed.
+  outcome @0 :Text;          # Always "done".
+  text @1 :Text;
+  viewVersion @2 :UInt64 $Json.name("view_version");  # The first view that reflects the command.
+}
+
+struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Proto message.
+  cluster @0 :Text;
+  clusterId @1 :UInt64;      # 0 until the node has learned the id.
+  node @2 :Text;
+  view @3 :Data;             # The node's view as encoded by encode_view(), without the join tokens.
+}
+
+struct UnreachableNode {     # In the output of `guard status --json`, in place of a NodeStatus.
+  node @0 :Text;
+  error @1 :Text;
+}
+
+struct LossList {            # The output of `losses --json`.
+  losses @0 :List(Entry);
+  writeConflicts @1 :List(Conflict) $Json.name("write_conflicts");
+  dropped @2 :UInt64;
+  unreadableBytes @3 :UInt64 $Json.name("unreadable_bytes");
+
+  struct Entry {
+    state @0 :Text;
+    copy @1 :Bool;
+    request :group {
+      type @2 :Text;
+      body @3 :Text $Http.embedded;
+    }
+    keys @4 :List(Text);
+    loss @5 :Loss;           # Without the body.
+  }
+
+  struct Conflict {
+    service @0 :Text;
+    key @1 :Text;
+    conflicts @2 :UInt64;
+    unresolved @3 :Bool;
+  }
+}

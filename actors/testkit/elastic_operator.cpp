@@ -127,7 +127,7 @@ std::optional<std::string> elastic_operator::check_views() {
 
 std::optional<std::string> elastic_operator::check_view(sim::node& host, const view_ptr& current) {
   if (current->version > newest_->version) newest_ = current;
-  if (current->generation() == 0) return std::nullopt;
+  if (current->is_provisional) return std::nullopt;
   const auto subject = "version " + std::to_string(current->version) + " of the cluster view";
   if (*versions_.try_emplace(current->version, current).first->second != *current)
     return host.name() + " and another node disagree about " + subject;

@@ -261,7 +261,8 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> highest;
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
-    if (!context || !context->entity_host) continue;
+    // The memory of a frozen node shows what would have followed if the handler had returned.
+    if (!context || !context->entity_host || sim_.node(name).frozen()) continue;
     for (const auto& each : context->entity_host->services())
       for (std::uint32_t i = 0; i < each.partitions; ++i)
         each.index.with(i, [&](const entities::partition_work& work) {

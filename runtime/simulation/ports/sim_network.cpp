@@ -279,7 +279,8 @@ void sim_network::schedule_delivery(link& l, std::size_t from, std::size_t to, c
 void sim_network::notify_observer(std::size_t from, std::size_t to, const frame& f,
                                   duration latency, frame_event::outcome result) const {
   if (!observer_) return;
-  observer_({from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result});
+  observer_(
+      {from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result, f.head().to});
 }
 
 duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_t bytes) const {

@@ -88,6 +88,7 @@ struct frame_event {
   duration sent_at;
   duration arrives_at;  ///< The scheduled arrival time. Meaningless for dropped frames.
   outcome result;
+  actor_key receiver;
 };
 
 /// The links between all simulated nodes, and the functions that inject network faults.

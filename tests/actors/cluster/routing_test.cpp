@@ -169,12 +169,14 @@ TEST(PartitionManager, AFormerReplicaThatIsAddedAgainStartsEmpty) {
 TEST(PartitionManager, AnOlderViewDoesNotDeleteAReplicaThatHasJustArrived) {
   counter_cluster run;
   const auto node = run.proxies[0];
+  const auto older = run.cluster.node(node).context()->view();
   run.assign(node);
   run.cluster.advance(1s);
   const auto files = run.files_of(node);
   ASSERT_THAT(files, testing::Contains("log"));
+  ASSERT_TRUE(store_view(*run.cluster.node(node).context()->ports.disk, *older));
   run.cluster.node(node).kill();
-  run.cluster.node(node).start();  // Starts with the view of the configuration.
+  run.cluster.node(node).start();
   run.cluster.advance(2s);
   EXPECT_FALSE(run.runs_replica(node));
   EXPECT_EQ(run.files_of(node), files);

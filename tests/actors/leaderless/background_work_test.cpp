@@ -138,7 +138,9 @@ TEST(LeaderlessTraffic, AnIdleClusterWritesNothingAndSendsOnlyHeartbeats) {
   };
   const auto before = disk_operations();
   std::map<std::uint64_t, int> frames;
-  cluster.network().set_observer([&](const sim::frame_event& sent) { ++frames[sent.type]; });
+  cluster.network().set_observer([&](const sim::frame_event& sent) {
+    if (sent.receiver != replica_key(metadata_group_name)) ++frames[sent.type];
+  });
   cluster.advance(20s);
   cluster.network().set_observer({});
   EXPECT_EQ(disk_operations(), before);

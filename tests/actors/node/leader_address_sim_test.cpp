@@ -107,8 +107,8 @@ TEST_P(LeaderAddress, IsReleasedWhenLeaderReplicaCrashes) {
   });
   ASSERT_TRUE(cluster.nodes().advance_until(
       [&] {
-        return cluster.log_count(former +
-                                 " is no longer active: the replica of counter is not running") > 0;
+        return cluster.log_count(former + " is no longer active: no leader of counter is known") >
+               0;
       },
       1s));
   ASSERT_TRUE(cluster.settles());

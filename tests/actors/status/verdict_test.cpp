@@ -142,7 +142,10 @@ TEST_F(Verdict, TrustsTheFollowersOfALeaderThatOnlySendsHeartbeats) {
   EXPECT_THAT(verdict(), StartsWith("degraded: node a sends heartbeats, but does not report"));
 }
 
-TEST_F(Verdict, FollowsTheMembersInsteadOfTheConfigurationFile) {
+TEST_F(Verdict, FollowsTheViewInsteadOfTheConfigurationFile) {
+  use_view_of("abd");
+  observations.back().name = "d";
+  report("d", "abd", raft("leader", "d", 2, "abd"));
   report("a", "abd", raft("follower", "d", 2, "abd"));
   report("b", "abd", raft("follower", "d", 2, "abd"));
   EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "c was removed, and d has joined";
@@ -286,7 +289,8 @@ TEST_F(Verdict, ListsTheTimeUntilARebuildAndUnevenZones) {
   const controller_report controller{
       .absent_ms = {{node_id_of("a"), 1000}, {node_id_of("d"), 2000}}};
   EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":599000)"));
-  EXPECT_THAT(node_list(&controller), HasSubstr(R"("rebuild_in_ms":-1}],"moves":[],"notes":[])"))
+  EXPECT_THAT(node_list(&controller),
+              HasSubstr(R"("rebuild_in_ms":-1,"witness":false}],"moves":[],"notes":[])"))
       << "d stores nothing";
   for (auto& each : view.nodes) each.zone = each.name == "a" ? "east" : "west";
   EXPECT_THAT(node_list(&controller), HasSubstr("zone east is smaller than zone west"));
@@ -362,7 +366,9 @@ TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
 }
 
 TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {
-  auto peers = report("a", "a", raft("leader", "a")).initNodes(10'000);
+  auto status = report("a", "a", raft("leader", "a"));
+  status.setViewVersion(view.version + 1);
+  auto peers = status.initNodes(10'000);
   for (unsigned i = 0; i < peers.size(); ++i) {
     peers[i].setName(std::to_string(i));
     peers[i].setForeign("yes");

@@ -23,6 +23,8 @@ class QuiescentGroups : public testing::Test {
  protected:
   QuiescentGroups() {
     cluster_.network().set_observer([this](const sim::frame_event& seen) {
+      // The metadata group has one partition, and such a group never quiesces.
+      if (seen.receiver == replica_key(metadata_group_name)) return;
       if (seen.type == capnp::typeId<message::AppendRequest>()) ++heartbeats_;
     });
   }

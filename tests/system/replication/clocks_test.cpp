@@ -95,7 +95,9 @@ TEST_P(WrongClock, IsReportedInLogsStatusAndMetrics) {
   for (const auto& node : cluster_.nodes())
     EXPECT_TRUE(eventually([&] { return matcher.Matches(cluster_.output(node)); }))
         << cluster_.output(node);
-  EXPECT_THAT(cluster_.command("b", "status").output, ContainsRegex(text));
+  EXPECT_THAT(
+      cluster_.command("b", "status").output,
+      ContainsRegex(std::string{"the clock of a is off by "} + (ahead ? "[+]" : "-") + "3[56]"));
   EXPECT_THAT(
       cluster_.http_get("b", "/metrics"),
       ContainsRegex("clock_offset_seconds.node=.a.. " + std::string{ahead ? "3" : "-3"} + "[56]"));

@@ -254,7 +254,7 @@ TEST(TlsCluster, ReportsBadCertificatesInOneLine) {
   ::unlink((certs + "/a/tls.key").c_str());
   EXPECT_TRUE(eventually([&] {
     return cluster.command("a", "status")
-               .output.find("the certificate of a: the previous files stay in use: cannot read " +
+               .output.find("needs attention: the previous files stay in use: cannot read " +
                             certs) != std::string::npos;
   }));
   cluster.kill_hard("a");

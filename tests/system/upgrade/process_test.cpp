@@ -280,10 +280,7 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
   std::ofstream{cluster.config_file()} << full_file;
   EXPECT_THAT(cluster.command("a", "run --node b").output,
               HasSubstr("move its data directory away"));
-  const bool is_raft = service != leaderless && service != leader_leader;
-  if (!is_raft) {
-    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
-  }
+  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
   cluster.start("a");
   for (const auto* node : {"b", "c"}) cluster.start_empty(node);
   ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));

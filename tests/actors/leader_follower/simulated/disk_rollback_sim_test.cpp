@@ -76,7 +76,7 @@ TEST_P(DiskRollback, DoesNotElectLeaderThatLacksAcknowledgedEntries) {
   node(leader_).start();
   EXPECT_TRUE(cluster_.wait_for_leader(5s));
   expect_counts_for_quorum(b_);
-  EXPECT_EQ(reached(coverage_point::disk_rolled_back), 1u);
+  EXPECT_EQ(reached(coverage_point::disk_rolled_back), 2u) << "the service and the metadata group";
   expect_nothing_lost();
 }
 

@@ -257,7 +257,8 @@ sim_cluster::final_state sim_cluster::final_state_of(replica_store& store) {
 void sim_cluster::observe_truncations() {
   if (std::exchange(observes_truncations_, true)) return;
   sim().add_replica_check([this](sim::node& at, const inspectable& replica) {
-    if (const auto* role = dynamic_cast<const role_base*>(&replica))
+    if (const auto* role = dynamic_cast<const role_base*>(&replica);
+        role != nullptr && replica.view().service != metadata_group_name)
       truncations_.observe(replica_name(at.name(), role->group().partition), role->store());
     return std::optional<std::string>{};
   });

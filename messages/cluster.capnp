@@ -19,6 +19,8 @@ struct ClusterNode {
   keyHash @10 :Data;
   missingGroups @11 :List(Text);
   isWitness @12 :Bool;
+  fileKeys @13 :List(Text);
+  certifiedHosts @14 :List(Text);
 }
 
 struct ClusterView {
@@ -27,10 +29,12 @@ struct ClusterView {
   nodes @2 :List(ClusterNode);
   placements @3 :List(Placement);
   removedNodes @4 :List(Text);
-  settings @5 :Text;
+  settings @5 :VersionedText;
   tokens @6 :List(Token);
   rebuildAfterMillis @7 :UInt32;
-  users @8 :Users;
+  users @8 :VersionedText;
+  revokedKeys @9 :List(Text);
+  authorityId @10 :Text;
 
   struct Placement {
     group @0 :Text;
@@ -57,12 +61,16 @@ struct ClusterView {
     secretHash @0 :Data;
     expiresAtMillis @1 :Int64;
     replaces @2 :Text;
+    creator @3 :Text;
+    uses @4 :UInt32 = 1;
+    hosts @5 :List(Text);
+    admittedKeys @6 :List(Text);
+    isRevoked @7 :Bool;
   }
 
-  struct Users {
+  struct VersionedText {
     text @0 :Text;
-    changedAtMillis @1 :Int64;
-    publisher @2 :Text;
+    version @1 :UInt64;
   }
 }
 
@@ -96,14 +104,15 @@ struct ClusterCommand {
     describe @0 :Void;       # Changes nothing.
     join @1 :Join;
     updateNode @2 :ClusterNode;  # Changes the addresses, zone, host, weight or priority of a node.
-    updateSettings @3 :Settings;
+    updateShared @3 :Shared;
     drain @4 :Text;          # The name of a node, as in the next two commands.
     undrain @5 :Text;
     remove @6 :Text;
     addToken @7 :AddToken;
     renewCertificate @8 :Renewal;
     updateMissingGroups @9 :List(Text);  # The groups that the sender's program does not run.
-    updateUsers @10 :ClusterView.Users;
+    revokeToken @10 :Text;   # The id of a token. Empty selects all tokens.
+    revokeNode @11 :Text;    # The name of a node, whose keys end at once.
   }
 
   struct Join {
@@ -115,15 +124,16 @@ struct ClusterCommand {
     attemptId @5 :UInt64;    # Distinguishes a repeated join from another node with the same name.
   }
 
-  struct Settings {
-    text @0 :Text;
-    rebuildAfterMillis @1 :UInt32;
-    placements @2 :List(ClusterView.Placement);  # The initial placements under the new settings.
+  struct Shared {
+    # Each text comes with the version that it replaces. An empty text changes nothing.
+    settings @0 :ClusterView.VersionedText;
+    users @1 :ClusterView.VersionedText;
+    placements @2 :List(ClusterView.Placement);  # The groups that the view may lack.
   }
 
   struct AddToken {
     token @0 :ClusterView.Token;
-    authority @1 :Text;      # The certificate authority's key and certificate, or empty.
+    authority @1 :Text;      # The result of create_cluster_authority(), or empty.
   }
 
   struct Renewal {
@@ -156,6 +166,7 @@ struct JoinRequest {         # The first frame of a new node, in place of Hello.
   join @1 :ClusterCommand.Join;
   isPreview @2 :Bool;        # Asks only for the view, and changes nothing.
   probeNonce @3 :UInt64;     # See JoinProbe.
+  isMember @4 :Bool;         # For a preview: the node is starting again, and needs no controller.
 }
 
 struct JoinReply {

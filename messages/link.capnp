@@ -17,6 +17,7 @@ struct Hello {               # The first frame that each side sends on a connect
   address @6 :Text;  # The sender's address according to the sender's configuration file. Required.
   viewVersion @7 :UInt64;    # The version of the sender's committed cluster view, or 0.
   wantsAddresses @8 :Bool;   # Asks whichever node listens for PeerAddresses instead of a link.
+  restrictsClients @9 :Bool; # True if the sender's anonymous clients lack the role `operate`.
 }
 
 struct HelloRejected {  # Rejects a handshake. The sender closes the connection after this frame.

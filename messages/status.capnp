@@ -27,10 +27,9 @@ struct NodeStatus {
   disk @14 :Usage;             # In bytes: the file system of the data directory.
   viewVersion @15 :UInt64 $Json.name("view_version");  # The version of the node's cluster view.
   controller @16 :Text;        # The leader of the metadata group. Absent if no leader is known.
-  otherUsersFrom @17 :Text $Json.name("other_users_from");
-  # The node that has published users which differ from this node's users file. Otherwise absent.
-  settingsOutdated @18 :Bool $Json.name("settings_outdated");
-  # True if the node has joined, and the shared settings have changed since the node's start.
+  restartKeys @17 :List(Text) $Json.name("restart_keys");
+  # The keys of the shared settings that have changed, and take effect when the node restarts.
+  settingsOutdated @18 :Bool $Json.name("settings_outdated");  # True if there are such keys.
 
   struct Usage {
     # The use of a limited resource.

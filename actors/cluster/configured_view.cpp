@@ -29,7 +29,8 @@ bool runs_group(const cluster_config& config, const std::string& name) {
 
 cluster_view configured_view(cluster_view base, const cluster_config& config) {
   ++base.version;
-  base.settings = config.shared_settings;
+  base.settings = {config.shared_settings};
+  base.users = {config.file_users};
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
   for (auto& each : base.nodes)

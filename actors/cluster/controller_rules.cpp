@@ -3,7 +3,7 @@
 #include "actors/cluster/join_rules.hpp"
 #include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/node_rules.hpp"
-#include "actors/cluster/users_rules.hpp"
+#include "actors/cluster/settings_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 
@@ -59,16 +59,16 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::DESCRIBE: return std::string{};
     case kind::JOIN: return join_node(state, command.getJoin(), context);
     case kind::UPDATE_NODE: return update_node(state, command.getUpdateNode(), context);
-    case kind::UPDATE_SETTINGS: return update_settings(state.view, command.getUpdateSettings());
+    case kind::UPDATE_SHARED: return update_shared(state.view, command.getUpdateShared());
     case kind::UPDATE_MISSING_GROUPS:
       return update_missing_groups(state.view, context.sender,
                                    read_names(command.getUpdateMissingGroups()));
-    case kind::UPDATE_USERS:
-      return update_users(state.view, read_users(command.getUpdateUsers()), context.time_ms);
     case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
     case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
     case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);
     case kind::ADD_TOKEN: return add_token(state, command.getAddToken(), context);
+    case kind::REVOKE_TOKEN: return revoke_token(state.view, command.getRevokeToken());
+    case kind::REVOKE_NODE: return revoke_node(state.view, command.getRevokeNode());
     case kind::RENEW_CERTIFICATE:
       return renew_certificate(state, command.getRenewCertificate(), context);
   }

@@ -15,7 +15,7 @@ namespace understudy::metadata {
 /// The state that the metadata group stores.
 struct cluster_metadata {
   cluster_view view;
-  /// The key and certificate of the cluster's certificate authority as PEM text, or empty. Unlike
+  /// The key and certificate of the cluster's intermediate authority as PEM text, or empty. Unlike
   /// the view, the authority is not sent to nodes outside the metadata group.
   std::string authority = {};
   /// The id of the attempt by which each node has joined, which identifies a repeated join.

@@ -6,9 +6,13 @@
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
+#include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <algorithm>
 
@@ -17,6 +21,8 @@ namespace understudy::metadata {
 namespace {
 
 constexpr std::size_t join_tokens_max = 64;
+/// Covers four years of certificates that are renewed every three months.
+constexpr std::size_t file_keys_max = 16;
 constexpr std::size_t node_text_bytes_max = 260;
 constexpr std::int64_t issued_certificate_seconds = 90 * 86'400;
 
@@ -34,6 +40,7 @@ status check_description(const peer& node, unsigned priority) {
   const auto is_short = [](const std::string& text) { return text.size() <= node_text_bytes_max; };
   if (is_valid_node_name(node.name) && node.weight <= 1000 && priority <= 100 &&
       (node.address.empty() || parse_endpoint(node.address)) &&
+      std::ranges::all_of(node.file_keys, is_short) &&
       std::ranges::all_of(
           std::array{node.address, node.admin, node.zone, node.host, node.certificate_name},
           is_short))
@@ -105,58 +112,92 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
   if (priority != raft::rules::default_priority) view.priorities[node.id] = priority;
 }
 
-/// Signs a certificate for the node `name`. Omits the hosts that could identify another node or a
-/// user.
-result<std::string> issue_node_certificate(const cluster_metadata& state, const std::string& name,
+std::string lower_case_host(std::string host) {
+  for (auto& c : host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return without_final_dot(host);
+}
+
+/// Returns the hosts that the cluster may sign for `node`. A browser that trusts the root would
+/// believe any other name, such as login.example.com.
+std::vector<std::string> permitted_hosts(const cluster_view& view, const peer& node) {
+  auto hosts = node.certified_hosts;
+  hosts.insert(hosts.end(), {"localhost", "127.0.0.1", "::1"});
+  if (auto settings = parse_shared_settings(view.settings.text)) {
+    const auto names = node_certificate_names(*settings, settings->nodes.front());
+    hosts.insert(hosts.end(), names.begin(), names.end());
+  }
+  std::ranges::transform(hosts, hosts.begin(), lower_case_host);
+  return hosts;
+}
+
+/// Signs a certificate for `node`, with those of `hosts` that are permitted and could not identify
+/// another node or a user.
+result<std::string> issue_node_certificate(const cluster_metadata& state, const peer& node,
                                            const std::string& signing_request,
-                                           capnp::List<capnp::Text>::Reader hosts,
+                                           std::vector<std::string> hosts,
                                            const command_context& context) {
   if (state.authority.empty())
     return join_rejection(
         "the cluster has lost its certificate authority; run `nodes token --authority DIR`");
   const auto now = context.time_ms / 1000;
-  certificate_request request{certificate_kind::node,
-                              {node_certificate_name(context.cluster, name), pinned_key_marker},
-                              {now - 3600, now + issued_certificate_seconds}};
-  for (const auto each : hosts) {
-    std::string host = each;
-    for (auto& c : host) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    if (!host.ends_with(node_certificate_name(context.cluster, "")) &&
+  certificate_request request{
+      certificate_kind::node,
+      {node_certificate_name(context.cluster, node.name), pinned_key_marker},
+      {now - 3600, now + issued_certificate_seconds}};
+  const auto permitted = permitted_hosts(state.view, node);
+  hosts.insert(hosts.end(), node.certified_hosts.begin(), node.certified_hosts.end());
+  for (const auto& each : hosts) {
+    const auto host = lower_case_host(each);
+    if (std::ranges::count(permitted, host) > 0 && std::ranges::count(request.names, host) == 0 &&
+        !host.ends_with(node_certificate_name(context.cluster, "")) &&
         !host.ends_with(user_certificate_name(context.cluster, "")) &&
         host.find('*') == std::string::npos &&
         std::ranges::count(state.view.nodes, host, &peer::certificate_name) == 0)
-      request.names.push_back(std::move(host));
+      request.names.push_back(host);
   }
   return sign_request(state.authority, signing_request, request);
 }
 
-/// The result of checking the credentials of a join.
-struct join_credentials {
-  bool may_replace = false;
-  std::string key_hash = {};  ///< Empty unless the node joins with a token.
-};
-
-result<join_credentials> check_credentials(const cluster_metadata& state,
-                                           message::ClusterCommand::Join::Reader command,
-                                           const command_context& context) {
-  const std::string name = command.getNode().getName();
+/// Checks the certificate or the token of a join, and records the key in `node` and in the token.
+/// @returns true if the node may replace a node of the same name.
+result<bool> admit_credentials(cluster_view& view, peer& node,
+                               message::ClusterCommand::Join::Reader command,
+                               const command_context& context) {
+  node.key_hash.clear();
+  node.certified_hosts.clear();
   if (command.getSigningRequest().size() == 0) {
-    // Without this rule, the certificate of a removed node would admit the node again.
-    if (!state.authority.empty() && std::ranges::count(state.view.removed_nodes, name) > 0)
-      return join_rejection("node " + name +
-                            " was removed, which has revoked its certificate; join with a token "
-                            "from `nodes token`");
-    const auto* known = state.view.find(node_id_of(name));
-    if (known != nullptr && !known->key_hash.empty())
-      return join_rejection("node " + name + " has joined with a token; choose another name, or " +
-                            "join with a token from `nodes token --replace " + name + "`");
-    return join_credentials{command.getReplaces()};
+    for (const auto& key : node.file_keys)
+      if (!view.accepts_key(key, false) && !mutant(bug::revoked_key_accepted))
+        return join_rejection(revoked_key_text(node.name));
+    if (const auto* known = view.find(node.id); known != nullptr && !known->key_hash.empty())
+      return join_rejection("node " + node.name +
+                            " has joined with a token; choose another name, or " +
+                            "join with a token from `nodes token --replace " + node.name + "`");
+    return command.getReplaces();
   }
-  const auto token =
-      find_join_token(state.view, text_of(command.getTokenSecret()), name, context.time_ms);
-  const auto key_hash = token ? requested_key_hash(command.getSigningRequest()) : token.error();
-  if (!key_hash) return key_hash.error();
-  return join_credentials{(*token).replaces == name, *key_hash};
+  const auto key_hash = requested_key_hash(command.getSigningRequest());
+  const auto found = key_hash ? find_join_token(view, text_of(command.getTokenSecret()), node.name,
+                                                *key_hash, context.time_ms)
+                              : key_hash.error();
+  if (!found) return found.error();
+  // A token counts keys, so one key must not serve several nodes.
+  if (!view.accepts_key(*key_hash, false) || std::ranges::any_of(view.nodes, [&](const peer& each) {
+        return each.key_hash == *key_hash && each.id != node.id;
+      }))
+    return join_rejection(
+        "the key of node " + node.name +
+        " is revoked or belongs to another node; join with an empty data directory");
+  auto& token = *std::ranges::find(view.tokens, *found);
+  if (std::ranges::count(token.admitted_keys, *key_hash) == 0)
+    token.admitted_keys.push_back(*key_hash);
+  node.key_hash = *key_hash;
+  node.file_keys.clear();
+  node.certificate_name.clear();
+  node.certified_hosts = token.hosts;
+  // The seed has dialed this address.
+  if (const auto address = parse_endpoint(node.address))
+    node.certified_hosts.push_back((*address).host);
+  return token.replaces == node.name;
 }
 
 }  // namespace
@@ -171,11 +212,10 @@ result<std::string> join_node(cluster_metadata& state,
   node.missing_groups.clear();
   for (const auto& [name, group] : state.view.placements)
     if (state.view.is_dropped(name)) node.missing_groups.push_back(name);
-  const auto credentials = check_credentials(state, command, context);
-  if (!credentials) return credentials.error();
-  node.key_hash = (*credentials).key_hash;
+  const auto may_replace = admit_credentials(state.view, node, command, context);
+  if (!may_replace) return may_replace.error();
   const bool uses_token = !node.key_hash.empty();
-  if (uses_token) node.certificate_name.clear();
+
   const auto* known = state.view.find(node.id);
   node.membership = known != nullptr ? known->membership : node_membership::active;
   if (known != nullptr && known->name == node.name) {
@@ -183,8 +223,7 @@ result<std::string> join_node(cluster_metadata& state,
     const bool is_repeated = attempt != state.join_attempts.end() &&
                              attempt->second == command.getAttemptId() &&
                              known->key_hash == node.key_hash;
-    const auto allowed =
-        check_replacement(node.name, (*credentials).may_replace, uses_token, context.absent);
+    const auto allowed = check_replacement(node.name, *may_replace, uses_token, context.absent);
     if (!is_repeated && !allowed) return allowed.error();
     if (known->is_witness != node.is_witness)
       return join_rejection("node " + node.name +
@@ -194,14 +233,16 @@ result<std::string> join_node(cluster_metadata& state,
   }
   if (const auto fits = check_beside_other_nodes(state.view, node, context.absent); !fits)
     return fits.error();
+  const auto replaced = known != nullptr ? *known : peer{};
   put_node(state.view, node, priority);
+  if (replaced.key_hash != node.key_hash || !uses_token) revoke_keys_of(state.view, replaced);
   if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
   std::erase_if(state.join_attempts,
                 [&](const auto& each) { return !state.view.find(each.first); });
   state.join_attempts[node.id] = command.getAttemptId();
   if (!uses_token) return std::string{};
-  return issue_node_certificate(state, node.name, command.getSigningRequest(), command.getHosts(),
-                                context);
+  return issue_node_certificate(state, node, command.getSigningRequest(),
+                                read_names(command.getHosts()), context);
 }
 
 result<std::string> update_node(cluster_metadata& state, message::ClusterNode::Reader node,
@@ -217,35 +258,70 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   next.key_hash = known->key_hash;
   next.missing_groups = known->missing_groups;
   next.is_witness = known->is_witness;
+  next.certified_hosts = known->certified_hosts;
   if (next.is_witness) next.host.clear();
+  // The sender's current key is the last one. Its earlier keys stay valid until its removal.
+  const auto sent_keys = std::exchange(next.file_keys, known->file_keys);
+  if (!sent_keys.empty() && std::ranges::count(next.file_keys, sent_keys.back()) == 0)
+    next.file_keys.push_back(sent_keys.back());
+  peer dropped;
+  if (next.file_keys.size() > file_keys_max) {
+    dropped.file_keys = {next.file_keys.front()};
+    next.file_keys.erase(next.file_keys.begin());
+  }
   put_node(state.view, next, node.getPriority());
+  revoke_keys_of(state.view, dropped);
   return std::string{};
 }
 
 result<std::string> add_token(cluster_metadata& state,
                               message::ClusterCommand::AddToken::Reader command,
                               const command_context& context) {
-  const join_token token{std::string{text_of(command.getToken().getSecretHash())},
-                         command.getToken().getExpiresAtMillis(), command.getToken().getReplaces()};
+  const auto token = read_token(command.getToken());
   if (!token.replaces.empty() && state.view.find(node_id_of(token.replaces)) == nullptr)
     return join_rejection("the cluster has no node " + token.replaces +
                           " to replace; `nodes list` shows the names");
   auto& tokens = state.view.tokens;
-  if (const std::string next = command.getAuthority(); !next.empty() && next != state.authority) {
+  // A repeated command must restore neither a revoked token nor an earlier authority.
+  if (std::ranges::count(tokens, token.secret_hash, &join_token::secret_hash) > 0)
+    return root_hash(state.authority);
+  // The sender has checked the creator against its own users, which may be older.
+  if (auto users = user_table::parse(state.view.users.text, "the users");
+      users && !token.creator.empty())
+    if (const auto* creator = users->find({token.creator});
+        creator == nullptr || creator->role != user_role::operate)
+      return join_rejection(token.creator + " no longer has the role operate");
+  if (const std::string next = command.getAuthority(); !next.empty()) {
+    const auto root = root_hash(next);
+    if (!root) return root;
+    if (const auto previous = root_hash(state.authority); !previous || *previous != *root)
+      for (auto& each : tokens) each.is_revoked = true;  // A token names its root.
     state.authority = next;
-    tokens.clear();  // A token names its authority.
+    state.view.authority_id = hash_secret(next.substr(next.find("-----BEGIN CERTIFICATE")));
   }
-  if (state.authority.empty()) return join_rejection(std::string{missing_authority_text});
-  std::erase(tokens, token);
-  // An expired token stays while there is room, so that its holder gets the exact reason.
-  if (tokens.size() >= join_tokens_max)
-    std::erase_if(tokens, [&](const auto& each) { return each.expires_at_ms <= context.time_ms; });
-  if (tokens.size() >= join_tokens_max)
-    return join_rejection("the cluster has " + std::to_string(join_tokens_max) +
-                          " valid join tokens; use one of those tokens, which admits any number of "
-                          "nodes, or wait until a token expires");
+  if (state.authority.empty())
+    return join_rejection(
+        "the cluster cannot issue certificates yet; pass the directory from `certs init` with "
+        "--authority, which gives the cluster an intermediate authority");
+  // A token that has ended stays while there is room, so that its holder gets the exact reason.
+  if (tokens.size() >= join_tokens_max) {
+    const auto ended = std::ranges::find_if(
+        tokens, [&](const join_token& each) { return !each.is_usable(context.time_ms); });
+    if (ended == tokens.end())
+      return join_rejection("the cluster has " + std::to_string(join_tokens_max) +
+                            " valid join tokens; revoke one with `nodes token --revoke ID`");
+    tokens.erase(ended);
+  }
   tokens.push_back(token);
-  return authority_hash(state.authority);
+  return root_hash(state.authority);
+}
+
+result<std::string> revoke_token(cluster_view& view, const std::string& id) {
+  if (!id.empty() && std::ranges::count(view.tokens, id, &join_token::id) == 0)
+    return join_rejection("the cluster has no token " + id +
+                          "; `nodes token --list` shows the ids");
+  for (auto& each : view.tokens) each.is_revoked |= id.empty() || each.id() == id;
+  return std::string{};
 }
 
 result<std::string> renew_certificate(cluster_metadata& state,
@@ -258,8 +334,8 @@ result<std::string> renew_certificate(cluster_metadata& state,
     return join_rejection(
         "the cluster renews only the certificate of a node that has joined with a token and still "
         "has its key; join again with a token from `nodes token --replace`");
-  return issue_node_certificate(state, node->name, command.getSigningRequest(), command.getHosts(),
-                                context);
+  return issue_node_certificate(state, *node, command.getSigningRequest(),
+                                read_names(command.getHosts()), context);
 }
 
 }  // namespace understudy::metadata

@@ -3,26 +3,28 @@
 #include <understudy/actor.hpp>
 
 #include "actors/cluster/configured_view.hpp"
-#include "actors/cluster/users_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "runtime/cluster/user_directory.hpp"
-#include "runtime/cluster/view_codec.hpp"
+#include "actors/replica/replica_interface.hpp"
+#include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/shared_changes.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/node/audit.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 namespace understudy::metadata {
 
 namespace {
 
-/// The file that holds the hash of the shared settings with which the node last started.
-constexpr const char* announced_settings_file = "announced-settings";
-constexpr duration announce_retry_delay = std::chrono::milliseconds{500};
+/// How long the actor waits before it repeats a command that the controller has answered.
+constexpr duration announcement_pause = std::chrono::minutes{1};
 
 class node_announcer final : public node_actor {
  public:
@@ -36,182 +38,238 @@ class node_announcer final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
-    await_committed_view();
-    return serve({});
+    post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    tick();
+    return serve({}, {[this](const view_changed&) { check(); }});
   }
 
  private:
   using command_writer = std::function<void(message::ClusterCommand::Builder)>;
   using reply_handler = std::function<void(const result<std::string>&)>;
 
-  void await_committed_view() {
-    if (node().view()->is_provisional)
-      return after(announce_retry_delay, [this] { await_committed_view(); });
-    announce_node();
-    // Any file with which a joined node starts later counts as a change.
-    if (cluster_->is_received)
-      remember_settings("received");
-    else
-      announce_settings();
-    if (node().users) check_users();
-    if (node().certificates) check_certificate();
+  void tick() {
+    check();
+    after(std::chrono::seconds{1}, [this] { tick(); });
   }
 
-  /// Repeats a command until the controller has accepted or rejected the command.
-  void send(const command_writer& fill, const reply_handler& on_reply) {
-    send_cluster_command(
-        node(), fill,
-        [this, self = handle(), fill,
-         on_reply](result<message::ClusterCommandReply::Reader> reply) {
-          const auto text = reply ? result<std::string>{reply->getText()} : reply.error();
-          post(self, task{[this, fill, on_reply, text] {
-                 if (text || text.error().code == errc::invalid_config) return on_reply(text);
-                 after(announce_retry_delay, [this, fill, on_reply] { send(fill, on_reply); });
-               }});
-        });
+  void check() {
+    const auto view = node().view();
+    const auto* known = view->find(node().id);
+    if (view->is_provisional || known == nullptr) return;
+    if (!std::exchange(has_compared_files_, true)) report_file_differences();
+    announce_node(*view, *known);
+    submit_repair(*view);
+    add_groups(*view);
+    if (!known->key_hash.empty() && node().certificates) check_certificate(*view);
+  }
+
+  /// Sends a command, unless a command is pending or the controller has recently answered a command
+  /// with the same `topic`. Without a controller, the next check() tries again.
+  void send(const std::string& topic, const command_writer& fill, const reply_handler& on_reply) {
+    std::erase_if(answered_, [this](const auto& each) { return now() >= each.second; });
+    if (answered_.contains(topic) || std::exchange(is_sending_, true)) return;
+    send_cluster_command(node(), fill,
+                         [this, self = handle(), topic,
+                          on_reply](result<message::ClusterCommandReply::Reader> reply) {
+                           const auto text =
+                               reply ? result<std::string>{reply->getText()} : reply.error();
+                           post(self, task{[this, topic, on_reply, text] {
+                                  is_sending_ = false;
+                                  if (!text && text.error().code != errc::invalid_config) return;
+                                  answered_[topic] = now() + announcement_pause;
+                                  on_reply(text);
+                                }});
+                         });
   }
 
   void report(const std::string& text) const {
     node().ports.log->write(severity::event, node().name + " " + text);
   }
 
-  void announce_node() {
-    const auto view = node().view();
-    const auto* known = view->find(node().id);
-    if (known == nullptr) return;
-    auto own = configured_peer(local_);
-    own.membership = known->membership;
-    own.key_hash = known->key_hash;
-    own.missing_groups = known->missing_groups;
-    own.is_witness = known->is_witness;
-    if (own == *known && local_.priority == raft::rules::priority_of(own.id, view->priorities))
-      return;
-    send([own, priority = local_.priority](
-             auto command) { write_node(own, priority, command.initUpdateNode()); },
-         [this](const result<std::string>& reply) {
-           report(reply ? "has updated its entry in the cluster view"
-                        : "cannot update its entry in the cluster view: " + reply.error().text);
-         });
+  void report_file_differences() const {
+    const auto shared = node().settings->current();
+    const auto& own = cluster_->file_settings;
+    // A file for `run --join` needs no shared tables.
+    if (own.find("[service") != own.npos)
+      if (const auto keys = keys_of(compare_settings(
+              cluster_->shared_settings, with_removed_services(own, cluster_->shared_settings)));
+          !keys.empty())
+        report(
+            fmt::format("uses the cluster's settings, from which {0} differs in {1}; if the file "
+                        "is newer, run `settings apply --config {0}`",
+                        cluster_->file, fmt::join(keys, ", ")));
+    if (!cluster_->file_users.empty() && cluster_->file_users != shared->users.text)
+      report("uses the cluster's users, and ignores " + cluster_->users +
+             ", which differs; change users with the command `users`");
   }
 
-  void announce_settings() {
-    const auto wanted = configured_view({.nodes = node().nodes()}, *cluster_);
-    const auto hash = hash_secret(wanted.settings);
-    run_job(
-        lane::bulk,
-        [disk = node().ports.disk] { return read_whole_file(*disk, announced_settings_file, 128); },
-        [this, wanted, hash](const result<std::string>& previous) {
-          const bool adds_group = std::ranges::any_of(wanted.placements, [this](const auto& each) {
-            return !node().view()->placements.contains(each.first);
-          });
-          if (adds_group || (previous && *previous != hash)) return send_settings(wanted, hash);
-          if (!previous) remember_settings(hash);
+  void announce_node(const cluster_view& view, const peer& known) {
+    auto own = configured_peer(local_);
+    own.membership = known.membership;
+    own.key_hash = known.key_hash;
+    own.missing_groups = known.missing_groups;
+    own.is_witness = known.is_witness;
+    own.certified_hosts = known.certified_hosts;
+    own.file_keys = known.file_keys;
+    if (own.is_witness) own.host.clear();
+    const bool has_moved =
+        own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);
+    const auto key = node().certificates && known.key_hash.empty()
+                         ? node().certificates->current()->key_hash()
+                         : "";
+    if (!key.empty() && std::ranges::count(own.file_keys, key) == 0) own.file_keys.push_back(key);
+    if (!has_moved && own == known) return;
+    send(
+        "node " + key,
+        [&](auto command) { write_node(own, local_.priority, command.initUpdateNode()); },
+        [this, has_moved](const result<std::string>& reply) {
+          if (!reply) report("cannot update its entry in the cluster view: " + reply.error().text);
+          if (reply && has_moved) report("has updated its entry in the cluster view");
         });
   }
 
-  void send_settings(const cluster_view& wanted, const std::string& hash) {
-    const auto fill = [wanted](message::ClusterCommand::Builder command) {
-      auto settings = command.initUpdateSettings();
-      settings.setText(wanted.settings);
-      settings.setRebuildAfterMillis(wanted.rebuild_after_ms);
-      auto placements = settings.initPlacements(static_cast<unsigned>(wanted.placements.size()));
-      for (unsigned i = 0; const auto& [group, placement] : wanted.placements)
-        write_placement(group, placement, placements[i++]);
+  void submit_repair(const cluster_view& view) {
+    const auto& stored = node().settings->repair();
+    if (stored.is_empty() || has_finished_repair_) return;
+    const auto pending = stored.pending_in(view);
+    if (pending.is_empty()) return finish_repair(view);
+    if (!std::exchange(has_audited_repair_, true)) {
+      const auto repaired = pending.applied_to(view);
+      const auto users = describe_users_change(view.users.text, repaired.users.text);
+      const auto settings = describe_settings_change(view.settings.text, repaired.settings.text);
+      audit_record{node(), "offline", "local",
+                   "repair " + users + (users.empty() || settings.empty() ? "" : ",") + settings}
+          .finish(audit_record::outcome::ok);
+    }
+    send(
+        "repair",
+        [&pending](message::ClusterCommand::Builder command) {
+          auto shared = command.initUpdateShared();
+          write_text(pending.settings, shared.initSettings());
+          write_text(pending.users, shared.initUsers());
+        },
+        [this](const result<std::string>& reply) {
+          if (!reply)
+            report("cannot pass its offline repair to the cluster: " + reply.error().text);
+        });
+  }
+
+  void finish_repair(const cluster_view& view) {
+    has_finished_repair_ = true;
+    const auto& stored = node().settings->repair();
+    const auto is_adopted = [](const versioned_text& own, const versioned_text& current) {
+      return own.text.empty() || own.text == current.text;
     };
-    send(fill, [this, hash](const result<std::string>& reply) {
-      report(reply
-                 ? "has published the changed settings of " + cluster_->file
-                 : "cannot publish the settings of " + cluster_->file + ": " + reply.error().text);
-      if (reply) remember_settings(hash);
+    report(is_adopted(stored.settings, view.settings) && is_adopted(stored.users, view.users)
+               ? "has passed its offline repair to the cluster"
+               : "has dropped its offline repair, because the cluster has newer settings or users; "
+                 "stop the node and repeat the command if necessary");
+    run_job(
+        lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
+        [](const status&) {});
+  }
+
+  void add_groups(const cluster_view& view) {
+    if (node().settings->current()->needs_new_start || groups_checked_in_ == view.version) return;
+    if (wanted_.placements.empty()) wanted_ = configured_view({.nodes = view.nodes}, *cluster_);
+    std::vector<std::string> services, groups;
+    for (const auto& [name, group] : wanted_.placements)
+      if (!view.placements.contains(name)) groups.push_back(name);
+    for (const auto& each : cluster_->services) services.push_back(each.name);
+    const auto& own = cluster_->shared_settings;
+    const auto text =
+        with_missing_tables(with_missing_tables(view.settings.text, own, "service", services), own,
+                            "singleton", groups);
+    if (groups.empty() && text == view.settings.text) {
+      groups_checked_in_ = view.version;
+      return;
+    }
+    const auto fill = [&](message::ClusterCommand::Builder command) {
+      auto shared = command.initUpdateShared();
+      write_text({text, view.settings.version}, shared.initSettings());
+      auto placements = shared.initPlacements(static_cast<unsigned>(groups.size()));
+      for (unsigned i = 0; i < placements.size(); ++i)
+        write_placement(groups[i], wanted_.placements.at(groups[i]), placements[i]);
+    };
+    send(fmt::format("groups {} {}", view.settings.version, view.nodes.size()), fill,
+         [this](const result<std::string>& reply) {
+           if (!reply && reply.error().text != concurrent_change_text)
+             report("cannot add its new services to the cluster: " + reply.error().text);
+         });
+  }
+
+  void check_certificate(const cluster_view& view) {
+    const auto current = node().certificates->current();
+    const auto [not_before, not_after] = current->validity();
+    const auto age = node().cluster_time_ms() / 1000 - not_before;
+    const bool is_old = age < 0 || 3 * age >= not_after - not_before;
+    const auto basis = view.authority_id + " " + std::to_string(view.settings.version);
+    if (basis == certificate_basis_ && !(is_old && now() >= next_renewal_at_)) return;
+    if (!signing_request_) return load_signing_request();
+    const auto hosts = node_certificate_names(node().settings->current()->parsed, local_);
+    const auto fill = [&](message::ClusterCommand::Builder command) {
+      auto renewal = command.initRenewCertificate();
+      renewal.setNode(node().name);
+      renewal.setSigningRequest(*signing_request_);
+      write_names(hosts, renewal.initHosts(static_cast<unsigned>(hosts.size())));
+    };
+    send("certificate " + basis, fill, [this, basis, hosts](const result<std::string>& reply) {
+      certificate_basis_ = basis;
+      next_renewal_at_ = now() + std::chrono::hours{1};
+      if (!reply) return report("cannot renew its certificate: " + reply.error().text);
+      install_certificate(*reply, hosts);
     });
   }
 
-  void remember_settings(const std::string& hash) {
-    run_job(
-        lane::bulk,
-        [hash, disk = node().ports.disk] {
-          return replace_file(*disk, announced_settings_file, hash);
-        },
-        [this](const status& stored) {
-          if (!stored) report("cannot record its settings: " + stored.error().text);
-        });
-  }
-
-  void check_users() {
-    const auto check_again = [this] { after(std::chrono::seconds{1}, [this] { check_users(); }); };
-    auto own = node().users->own_file();
-    const auto now_ms = node().cluster_time_ms();
-    own.publisher = node().name;
-    own.changed_at_ms += now_ms - node().ports.clock->wall_ms();
-    if (own.text == rejected_users_ || !supersedes(own, node().view()->users, now_ms))
-      return check_again();
-    send([own](auto command) { write_users(own, command.initUpdateUsers()); },
-         [this, own, check_again](const result<std::string>& reply) {
-           if (!reply) {
-             rejected_users_ = own.text;
-             report("cannot publish the users of " + cluster_->users + ": " + reply.error().text);
-           } else if (!(*reply).empty()) {
-             report("has published the users of " + cluster_->users);
-           }
-           check_again();
-         });
-  }
-
-  void check_certificate() {
-    after(std::chrono::hours{1}, [this] { check_certificate(); });
-    const auto current = node().certificates->current();
-    if (is_renewing_ || !has_pinned_key(current->names())) return;
-    const auto hosts = node_certificate_names(*cluster_, local_);
-    const auto [not_before, not_after] = current->validity();
-    const auto age = node().cluster_time_ms() / 1000 - not_before;
-    if (age >= 0 && 3 * age < not_after - not_before &&
-        std::ranges::all_of(hosts, [&](const auto& each) {
-          return std::ranges::count(current->names(), each) > 0;
-        }))
-      return;
-    is_renewing_ = true;
+  void load_signing_request() {
+    if (now() < next_key_read_at_) return;
+    next_key_read_at_ = now() + announcement_pause;
     run_job(
         lane::bulk,
         [path = local_.tls + "/tls.key"] {
           const auto key = read_pem_file(path);
           return key ? make_signing_request(*key) : key.error();
         },
-        [this, hosts](const result<std::string>& request) {
-          if (request) return renew_certificate(*request, hosts);
-          finish_renewal(request.error());
+        [this](const result<std::string>& request) {
+          if (!request) return report("cannot renew its certificate: " + request.error().text);
+          signing_request_ = *request;
+          check();
         });
   }
 
-  void renew_certificate(const std::string& request, const std::vector<std::string>& hosts) {
-    const auto fill = [own = node().name, request,
-                       hosts](message::ClusterCommand::Builder command) {
-      auto renewal = command.initRenewCertificate();
-      renewal.setNode(own);
-      renewal.setSigningRequest(request);
-      auto list = renewal.initHosts(static_cast<unsigned>(hosts.size()));
-      for (unsigned i = 0; i < list.size(); ++i) list.set(i, hosts[i]);
-    };
-    send(fill, [this](const result<std::string>& reply) {
-      if (!reply) return finish_renewal(reply.error());
-      run_job(
-          lane::bulk,
-          [directory = local_.tls, text = *reply] {
-            return install_renewed_certificate(directory, text);
-          },
-          [this](const status& written) { finish_renewal(written); });
-    });
-  }
-
-  /// The certificate monitor loads the new file, and reports the success.
-  void finish_renewal(const status& outcome) {
-    is_renewing_ = false;
-    if (!outcome) report("cannot renew its certificate: " + outcome.error().text);
+  /// The certificate monitor loads the new files, and reports the success.
+  void install_certificate(const std::string& text, std::vector<std::string> hosts) {
+    if (const auto issued = parse_certificates({"the new certificate", text}))
+      for (const auto& name : alternative_names((*issued).front().get())) std::erase(hosts, name);
+    if (!hosts.empty())
+      report(fmt::format(
+          "has no certificate for {}, because the cluster has not checked these hosts; add them to "
+          "http_hosts, or replace the node with a token from `nodes token --host`",
+          fmt::join(hosts, ", ")));
+    run_job(
+        lane::bulk,
+        [directory = local_.tls, text] { return install_renewed_certificate(directory, text); },
+        [this](const status& written) {
+          if (written) return;
+          certificate_basis_.clear();
+          report("cannot renew its certificate: " + written.error().text);
+        });
   }
 
   std::shared_ptr<const cluster_config> cluster_;
   node_config local_;
-  std::string rejected_users_;
-  bool is_renewing_ = false;
+  bool has_compared_files_ = false;
+  bool has_audited_repair_ = false;
+  bool has_finished_repair_ = false;
+  bool is_sending_ = false;
+  std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
+  cluster_view wanted_;                         ///< The initial placements of the node's groups.
+  std::uint64_t groups_checked_in_ = 0;         ///< A view version that has all of these groups.
+  /// The authority and the version of the settings at the last renewal.
+  std::string certificate_basis_;
+  std::optional<std::string> signing_request_;
+  time_point next_renewal_at_{};
+  time_point next_key_read_at_{};
 };
 
 }  // namespace

@@ -1,16 +1,16 @@
 #pragma once
 /// The actor that brings a real node's own configuration into the cluster view.
 ///
-/// After each start, the actor sends the controller these commands, and repeats each command until
-/// the controller has replied:
-/// - `updateNode`, if the node's addresses, zone, host, weight or priority differ from the view.
-/// - `updateSettings`, if the shared settings of the node's file have changed since the node's
-///   previous start, or if the node runs a group that has no placement. A node with an old file
-///   therefore does not undo the change of another node.
-/// - `updateUsers`, if the node's users file supersedes the users of the view (users_rules.hpp).
-///   This check repeats every second.
-/// - `renewCertificate`, if the cluster has issued the node's certificate, and either a third of
-///   the lifetime has passed or one of the node's hosts is missing. This check repeats every hour.
+/// The actor compares the node with the view after each change and once per second, and sends the
+/// controller one of these commands at a time:
+/// - `updateNode`, if the node's addresses, zone, host, weight, priority or key differ.
+/// - `updateShared`, if the node has an offline repair (runtime/cluster/repair.hpp), or is the
+/// first
+///   to run a service or singleton.
+/// - `renewCertificate`, if the cluster has issued the node's certificate. The node asks after its
+///   start, when the authority or the settings change, and after a third of the lifetime.
+///
+/// The actor also reports how the node's own files differ from the cluster's settings and users.
 
 #include <understudy/config.hpp>
 

@@ -1,7 +1,6 @@
 #include "actors/cluster/node_rules.hpp"
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
@@ -77,27 +76,6 @@ std::string departure_problem(const cluster_view& view, const peer& node,
   return {};
 }
 
-/// Returns why the existing group `current` cannot get the settings of `next`, or an empty string.
-std::string settings_problem(const std::string& name, const cluster_view::placement& current,
-                             const cluster_view::placement& next) {
-  if (next.kind != current.kind)
-    return "the replication pattern of \"" + name +
-           "\" cannot change; keep the pattern, or restore a backup into a new cluster";
-  if (next.partitions.size() != current.partitions.size())
-    return "\"" + name + "\" has " + std::to_string(current.partitions.size()) +
-           " partitions, and the number cannot change; keep the number, or restore a backup into a "
-           "new cluster";
-  std::size_t replicas = current.replication_factor;
-  if (replicas == 0)
-    for (const auto& each : current.partitions) replicas = std::max(replicas, each.replicas.size());
-  if (next.kind == group_kind::multi_writer && next.replication_factor != 0 &&
-      next.replication_factor < replicas)
-    return "\"" + name + "\" has " + std::to_string(replicas) +
-           " replicas, and fewer replicas could lose acknowledged writes; keep `replicas`, or "
-           "restore a backup into a new cluster";
-  return {};
-}
-
 bool depends_on(const assignment& current, node_id node) {
   return current.involves(node) || std::ranges::count(current.previous, node) > 0;
 }
@@ -146,41 +124,53 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
   // A removal includes the drain, so a late drain must not undo the removal.
   if (next != node_membership::draining || node->membership != node_membership::leaving)
     node->membership = next;
+  // A node that runs needs its key to hand over its replicas. A silent node may be in other hands.
+  if (next == node_membership::leaving && context.absent.contains(node->id))
+    return revoke_node(view, name);
   return std::string{};
 }
 
-result<std::string> update_settings(cluster_view& view,
-                                    message::ClusterCommand::Settings::Reader settings) {
-  std::vector<std::pair<std::string, cluster_view::placement>> groups;
-  for (const auto each : settings.getPlacements())
-    groups.emplace_back(each.getGroup(), read_placement(each));
-  // A group of virtual addresses takes its nodes from its service, which must be placed first.
-  std::ranges::stable_sort(groups, {},
-                           [](const auto& each) { return !each.second.follows.empty(); });
+status set_replication_factor(const cluster_view& view, const std::string& name,
+                              cluster_view::placement& group, std::uint32_t replicas) {
   const auto count = count_failure_domains(active_nodes_without(view, {}));
-  for (auto& [name, next] : groups) {
-    if (name == metadata_group_name) continue;
-    const auto found = view.placements.find(name);
-    const bool is_new = found == view.placements.end();
-    const auto replicas = next.replication_factor;
-    if (replicas > count.hosts && (is_new || replicas != found->second.replication_factor))
-      return failure{errc::invalid_config,
-                     describe_factor(name, replicas) + ", but the cluster has only " +
-                         describe_hosts(count) + "; join more nodes first, or lower `replicas`"};
-    if (is_new) {
-      next.partitions =
-          initial_assignments(view, name, next, static_cast<std::uint32_t>(next.partitions.size()));
-      view.placements[name] = std::move(next);
-    } else if (auto problem = settings_problem(name, found->second, next); !problem.empty()) {
-      return failure{errc::invalid_config, std::move(problem)};
-    } else {
-      found->second.replication_factor = replicas;
-    }
+  if (replicas > count.hosts)
+    return failure{errc::invalid_config, describe_factor(name, replicas) +
+                                             ", but the cluster has only " + describe_hosts(count) +
+                                             "; join more nodes first, or lower `replicas`"};
+  std::size_t current = group.replication_factor;
+  if (current == 0)
+    for (const auto& each : group.partitions) current = std::max(current, each.replicas.size());
+  if (group.kind == group_kind::multi_writer && replicas != 0 && replicas < current)
+    return failure{
+        errc::invalid_config,
+        "\"" + name + "\" has " + std::to_string(current) +
+            " replicas, and fewer replicas could lose acknowledged writes; keep `replicas`, or "
+            "restore a backup into a new cluster"};
+  group.replication_factor = replicas;
+  return done{};
+}
+
+void revoke_keys_of(cluster_view& view, const peer& node) {
+  constexpr std::size_t revoked_keys_max = 1024;
+  for (auto& token : view.tokens)
+    token.is_revoked |= std::ranges::count(token.admitted_keys, node.key_hash) > 0;
+  for (const auto& key : node.file_keys) {
+    const bool is_in_use = std::ranges::any_of(view.nodes, [&key](const peer& each) {
+      return std::ranges::count(each.file_keys, key) > 0;
+    });
+    if (!is_in_use && view.accepts_key(key, false)) view.revoked_keys.push_back(key);
+    if (view.revoked_keys.size() > revoked_keys_max)
+      view.revoked_keys.erase(view.revoked_keys.begin());
   }
-  if (auto problem = witness_problem(view); !problem.empty())
-    return failure{errc::invalid_config, std::move(problem)};
-  view.settings = with_removed_services(settings.getText(), view.settings);
-  view.rebuild_after_ms = settings.getRebuildAfterMillis();
+}
+
+result<std::string> revoke_node(cluster_view& view, const std::string& name) {
+  const auto node = std::ranges::find(view.nodes, name, &peer::name);
+  if (node == view.nodes.end()) return std::string{};
+  auto revoked = *node;
+  if (!node->key_hash.empty()) revoked.file_keys.push_back(node->key_hash);
+  node->file_keys.clear();
+  revoke_keys_of(view, revoked);
   return std::string{};
 }
 
@@ -221,7 +211,9 @@ void remove_departed_nodes(cluster_view& view, const absences& absent) {
     if (view.removed_nodes.size() > cluster_nodes_max)
       view.removed_nodes.erase(view.removed_nodes.begin());
     view.priorities.erase(id);
+    const auto removed = *node;
     node = view.nodes.erase(node);
+    revoke_keys_of(view, removed);
   }
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 /// The controller's rules for the commands by which an operator drains and removes nodes and
-/// changes the replication factor. Each function has the contract of apply_command() in
+/// changes the replication factor. Each command has the contract of apply_command() in
 /// controller_rules.hpp.
 
 #include "actors/cluster/controller_rules.hpp"
@@ -12,10 +12,17 @@ namespace understudy::metadata {
 result<std::string> set_membership(cluster_view& view, const std::string& name,
                                    node_membership next, const command_context& context);
 
-/// Stores the shared settings and the replication factors, and places new groups. Keeps the groups
-/// that `settings` lacks, because nodes with the previous program may still run those groups.
-result<std::string> update_settings(cluster_view& view,
-                                    message::ClusterCommand::Settings::Reader settings);
+/// Gives `group`, which is called `name`, the replication factor `replicas`. Rejects a factor that
+/// the nodes of `view` cannot provide, or that could lose writes.
+status set_replication_factor(const cluster_view& view, const std::string& name,
+                              cluster_view::placement& group, std::uint32_t replicas);
+
+/// Revokes the keys of `node`, which has just left `view`, and the token with which it has joined.
+/// Spares a key that a remaining node uses.
+void revoke_keys_of(cluster_view& view, const peer& node);
+
+/// Revokes the keys of the node `name`, which stays in the view until it is removed or replaced.
+result<std::string> revoke_node(cluster_view& view, const std::string& name);
 
 /// Records the groups that the program of `node` does not run. Ignores groups without a placement.
 result<std::string> update_missing_groups(cluster_view& view, node_id node,

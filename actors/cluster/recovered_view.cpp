@@ -1,5 +1,6 @@
 #include "actors/cluster/recovered_view.hpp"
 
+#include "actors/cluster/node_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 
 #include <algorithm>
@@ -65,10 +66,21 @@ cluster_view view_of_sole_survivor(const cluster_view& stored, cluster_view conf
                                    node_id survivor) {
   configured.version = next_generation_version(stored);
   configured.is_provisional = false;
-  configured.users = stored.users;
+  if (stored.generation() > 0) {
+    configured.settings = stored.settings;
+    configured.users = stored.users;
+  }
+  // The nodes of the file may return with their certificates. All other nodes count as removed.
+  configured.revoked_keys = stored.revoked_keys;
+  for (auto& each : configured.nodes)
+    if (const auto* known = stored.find(each.id)) each.file_keys = known->file_keys;
+  for (const auto& each : stored.nodes) revoke_keys_of(configured, each);
   auto& own = *std::ranges::find(configured.nodes, survivor, &peer::id);
   own.is_witness = false;  // The file may still name a former witness that has joined again.
-  if (const auto* known = stored.find(survivor)) own.key_hash = known->key_hash;
+  if (const auto* known = stored.find(survivor)) {
+    own.key_hash = known->key_hash;
+    own.certified_hosts = known->certified_hosts;
+  }
   const assignment unknown{.replicas = {survivor}};
   for (auto& [name, group] : configured.placements)
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {

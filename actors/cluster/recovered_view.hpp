@@ -16,8 +16,9 @@
 
 namespace understudy::metadata {
 
-/// Returns a view with the nodes, settings and groups of `configured`, in which `survivor` is the
-/// only replica of every partition. `stored` is the survivor's previous view.
+/// Returns a view with the nodes and groups of `configured`, in which `survivor` is the
+/// only replica of every partition. The settings, users and revoked keys come from
+/// `stored`, the survivor's previous view.
 cluster_view view_of_sole_survivor(const cluster_view& stored, cluster_view configured,
                                    node_id survivor);
 

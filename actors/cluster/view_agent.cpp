@@ -3,6 +3,7 @@
 #include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/controller.hpp"
 #include "actors/partitions/partition_manager.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -20,6 +21,7 @@ namespace {
 
 /// The maximum number of commands that wait for a reply on one node.
 constexpr std::size_t agent_commands_max = 256;
+constexpr duration view_wait_max = std::chrono::seconds{2};
 
 class view_agent final : public node_actor {
  public:
@@ -57,6 +59,7 @@ class view_agent final : public node_actor {
                  {[this](const newer_view_seen& seen) { request_view(seen.node); },
                   [this](const partition_leader& current) { on_leader_changed(current); },
                   [this](const move_report& report) { add_report(report); },
+                  [this](const await_view& wait) { poll_versions(wait, now() + view_wait_max); },
                   [this](const std::shared_ptr<pending_command>& command) { submit(command); }});
   }
 
@@ -99,6 +102,8 @@ class view_agent final : public node_actor {
     if (view->generation() == 0) return;
     if (view->version <= std::max(received_version_, node().view()->version)) return;
     received_version_ = view->version;
+    // A full disk must not delay the removal of a user, so the settings do not wait for the file.
+    if (node().settings) node().settings->follow(*view);
     if (view->find(node().id) != nullptr)
       return store(std::make_shared<const cluster_view>(std::move(*view)));
     // A node with a provisional view has never been a member, and must join with `run --join`.
@@ -120,6 +125,10 @@ class view_agent final : public node_actor {
 
   void on_stored(const cluster_view& view, const status& stored) {
     is_storing_ = false;
+    if (const auto& settings = node().settings;
+        stored && settings && settings->current()->needs_new_start) {
+      if (settings->start_again) return settings->start_again();
+    }
     if (stored) change_view(node(), view);
     if (!stored) {
       received_version_ = 0;  // The next heartbeat of a peer repeats the attempt.
@@ -128,6 +137,12 @@ class view_agent final : public node_actor {
                               {{"reason", stored.error().text}});
     }
     if (next_to_store_) store(std::exchange(next_to_store_, nullptr));
+  }
+
+  void poll_versions(const await_view& wait, time_point deadline) {
+    const auto behind = node().views->nodes_behind(wait.version, node().id);
+    if (behind.empty() || now() >= deadline) return wait.on_done(behind);
+    after(std::chrono::milliseconds{10}, [this, wait, deadline] { poll_versions(wait, deadline); });
   }
 
   // -- Reports

@@ -172,6 +172,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
             auto* other = find(from.node);
             if (other == nullptr) return;
             on_heartbeat(*other, heartbeat.getIncarnation());
+            node().views->record_peer_version(from.node, heartbeat.getViewVersion());
             node().clocks->record(from.node, heartbeat.getWallMillis(), now());
             record_memory(*other, heartbeat);
           }),

@@ -8,6 +8,7 @@
 #include "actors/http/backup_api.hpp"
 #include "actors/http/leaders_api.hpp"
 #include "actors/http/nodes_api.hpp"
+#include "actors/http/settings_api.hpp"
 #include "actors/http/token_api.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/status/admin_actor.hpp"
@@ -177,19 +178,19 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
   if (request.path == backup::api_path)
     return backup::handle_http_request(*node_, std::move(request), access, reply);
-  if (request.path == tokens_path) return handle_token_request(*node_, request, access, reply);
+  if (request.path.starts_with(tokens_path))
+    return handle_token_request(*node_, request, access, reply);
+  if (request.path == settings_path || request.path == users_path)
+    return handle_shared_text(node_, std::move(request), access, reply);
   // A client needs the description or a page before its first call, even if the client may access
   // only some keys.
   const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
   const bool is_page = request.method == "GET" && pages_.contains(request.path);
   if (!(is_description || is_page) || access.rights()->role < user_role::read)
-    if (const auto refusal = access.check_by_default(request)) return reply.send(*refusal);
+    if (const auto refusal = access.check_by_default(request, reply)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
   if (is_description)
     return reply.send({200, describe_services(*node_, services_, service_configs_)});
-  // Dead letters contain private messages.
-  if (request.path.starts_with(dead_letters_path) && !access.allows(user_role::operate))
-    return reply.send(access.refuse("the role operate"));
   if (request.path.starts_with(dead_letters_path))
     return handle_dead_letters(
         node_, std::string_view{request.path}.substr(dead_letters_path.size()), request, reply);
@@ -209,19 +210,22 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     });
   }
   if (path == "/readyz")
-    return with_node_snapshot(
-        reply, [this, reply, access = http_access{*node_, request}](const node_snapshot& view) {
-          auto reason = node_unready_reason(view, reported_);
-          if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
-          if (!access.allows(user_role::read))
-            return reply.send(readiness_without_details(reason.empty()));
-          reply.send(reason.empty()
-                         ? http_status(200, "ready",
-                                       readiness_warning(*node_, services_with_full_disk(view),
-                                                         lacks_metadata_majority(view)))
-                         : http_error(503, reason + dial_errors_text(*node_)));
-        });
+    return with_node_snapshot(reply, [this, reply, access = http_access{*node_, request}](
+                                         const node_snapshot& view) {
+      auto reason = node_unready_reason(view, reported_);
+      if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
+      if (const auto users = node_->current_users(); reason.empty() && users && users->is_pending())
+        reason = users_pending_text;
+      if (!access.allows(user_role::read))
+        return reply.send(readiness_without_details(reason.empty()));
+      reply.send(reason.empty()
+                     ? http_status(200, "ready",
+                                   readiness_warning(*node_, services_with_full_disk(view),
+                                                     lacks_metadata_majority(view)))
+                     : http_error(503, reason + dial_errors_text(*node_)));
+    });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
+  if (path == node_keys_path) return reply.send(describe_node_keys(*node_));
   if (path == view_path) return reply.send(describe_view(*node_));
   if (path == cluster_path || path == nodes_path) {
     const auto error =

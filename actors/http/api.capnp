@@ -60,7 +60,32 @@ struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.
 struct TokenRequest {        # The body of POST /api/v1/tokens.
   validSeconds @0 :Int64 = 86400 $Json.name("valid_seconds");
   replaces @1 :Text;         # The node that the token may replace, or empty.
-  authority @2 :Text;        # The certificate authority's key and certificate, or empty.
+  authority @2 :Text;        # The result of create_cluster_authority(), or empty.
+  uses @3 :UInt32 = 1;       # The number of nodes that the token admits.
+  hosts @4 :List(Text);      # Further hosts for the certificates of these nodes.
+}
+
+struct TokenList {           # The response to GET /api/v1/tokens: the tokens that still admit a node.
+  tokens @0 :List(Token);
+
+  struct Token {
+    id @0 :Text;
+    creator @1 :Text;
+    expiresAt @2 :Text $Json.name("expires_at");
+    usesLeft @3 :UInt32 $Json.name("uses_left");
+    replaces @4 :Text;
+    hosts @5 :List(Text);
+  }
+}
+
+struct NodeKeys {            # The response to GET /api/v1/node-keys: hashes of public keys.
+  revoked @0 :List(Text);
+  pinned @1 :List(Text);     # The keys of the nodes that have joined with a token.
+}
+
+struct SharedText {          # For GET and POST of /api/v1/settings and /api/v1/users.
+  text @0 :Text;             # TOML.
+  version @1 :UInt64;        # In a POST, the version that `text` replaces.
 }
 
 struct TokenReply {
@@ -71,6 +96,7 @@ struct NodeCommandReply {    # The response to POST /api/v1/nodes/NAME/ACTION, u
   outcome @0 :Text;          # Always "done".
   text @1 :Text;
   viewVersion @2 :UInt64 $Json.name("view_version");  # The first view that reflects the command.
+  behind @3 :List(Text);     # After a revocation or a SharedText: the nodes that lack that view after 2 s.
 }
 
 struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Proto message.

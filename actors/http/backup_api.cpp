@@ -25,8 +25,7 @@ void handle_http_request(const node_context& node, http_request request, const h
   if (!access.allows(user_role::operate)) return reply.send(access.refuse("the role operate"));
   if (request.method != "POST")
     return reply.send(http_error(405, "use the commands `backup` and `restore`"));
-  if (const auto* action = audited_action(request.body))
-    node.ports.log->write(severity::event, audit_event(request.client, request.peer, action));
+  if (const auto* action = audited_action(request.body)) access.audit(action, reply);
   reply.set_fallback(step_timeout(node.timing), http_error(503, "the node is not serving"));
   post(node.registry->find(agent_key()),
        backup_call{std::move(request.body), [reply](std::string body) {

@@ -174,6 +174,12 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     if (has_keys_in_body(target))
       if (const auto refusal = check_keys(target, parsed->body.get(), options, access))
         return reject(*refusal);
+    if (const auto* type = std::get_if<0>(&target);
+        type != nullptr && (*type)->audited_action && !options.read_only)
+      if (const auto action =
+              (*type)->audited_action(parsed->body->getRoot<capnp::AnyPointer>().asReader());
+          !action.empty())
+        access.audit(service_ + " " + escape_key(action.substr(0, 256)), reply);
     reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
                        fallback_response(options));
     const auto flow = flow_of(target, *parsed->body, access, caller);

@@ -2,14 +2,15 @@
 
 #include "actors/http/admin_responses.hpp"
 #include "runtime/cluster/user_directory.hpp"
+#include "runtime/node/audit.hpp"
 #include "runtime/service/key_set.hpp"
 
 namespace understudy {
 
 std::shared_ptr<const user> http_access::rights() const {
   static const auto unrestricted = std::make_shared<const user>(user{.role = user_role::operate});
-  if (!node_->users) return unrestricted;
-  const auto table = node_->users->current();
+  const auto table = node_->current_users();
+  if (!table) return unrestricted;
   const auto* found = table->find(client_);
   return found != nullptr ? std::shared_ptr<const user>{table, found} : std::make_shared<user>();
 }
@@ -35,8 +36,10 @@ http_response http_access::refuse(std::string_view needed) const {
   return response;
 }
 
-std::optional<http_response> http_access::check_by_default(const http_request& request) const {
-  if (request.method == "GET") {
+std::optional<http_response> http_access::check_by_default(const http_request& request,
+                                                           const http_reply& reply) const {
+  // Dead letters contain private messages.
+  if (request.method == "GET" && !request.path.starts_with("/api/v1/dead-letters/")) {
     if (is_open_to_all(request) || allows(user_role::read)) return std::nullopt;
     return refuse("the role read for all keys");
   }
@@ -49,8 +52,18 @@ std::optional<http_response> http_access::check_by_default(const http_request& r
   if (action.size() + body.size() > audited_bytes_max)
     return http_error(413, "an operator's request exceeds 1 KiB; shorten the URL or the body");
   if (!body.empty()) action += " " + escape_key(body);
-  node_->ports.log->write(severity::event, audit_event(client_, peer_, action));
+  audit(std::move(action), reply);
   return std::nullopt;
+}
+
+void http_access::audit(std::string action, const http_reply& reply) const {
+  using outcome = audit_record::outcome;
+  reply.on_send([record = std::make_shared<audit_record>(*node_, client_.user, peer_,
+                                                         std::move(action))](int status) {
+    record->finish(status < 300                     ? outcome::ok
+                   : status == 500 || status == 504 ? outcome::unknown
+                                                    : outcome::failed);
+  });
 }
 
 std::uint64_t idempotency_key_of(const login& client, std::string_view key) {

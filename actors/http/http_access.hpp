@@ -6,7 +6,7 @@
 
 #include <understudy/options.hpp>
 
-#include "runtime/net/http/message.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/users/user_table.hpp"
 
@@ -45,8 +45,11 @@ class http_access {
   http_response refuse(std::string_view needed) const;
 
   /// Applies the default rule to `request`. Returns the refusal, or nullopt if the request may
-  /// proceed. Logs an audit event for each request that needs the role `operate`.
-  std::optional<http_response> check_by_default(const http_request& request) const;
+  /// proceed. Audits each request that needs the role `operate`.
+  std::optional<http_response> check_by_default(const http_request& request,
+                                                const http_reply& reply) const;
+  /// Writes an audit line for `action` when `reply` is sent. `action` must be one line.
+  void audit(std::string action, const http_reply& reply) const;
 
  private:
   const node_context* node_;

@@ -2,9 +2,10 @@
 
 #include "actors/http/admin_responses.hpp"
 #include "actors/status/cluster_health.hpp"
+#include "messages/text.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
-#include "runtime/node/controller_client.hpp"
 
 #include <capnp/serialize.h>
 
@@ -14,30 +15,57 @@ namespace understudy {
 
 namespace {
 
-http_response node_command_response(const std::string& text, const std::string& encoded_view) {
-  const auto committed = decode_view(encoded_view);
-  return {200, make_json<message::NodeCommandReply>([&](auto out) {
-            out.setOutcome("done");
-            out.setText(text);
-            out.setViewVersion(committed ? (*committed).version : 0);
-          })};
-}
-
-/// Returns the callback that turns the controller's reply into the HTTP response.
-command_callback respond_to_node_command(const http_reply& reply) {
-  return [reply](const result<message::ClusterCommandReply::Reader>& answer) {
-    if (!answer && answer.error().code == errc::invalid_config)
-      return reply.send(http_failure(409, "rejected", "rejected", answer.error().text));
-    if (!answer) return reply.send(unknown_response(answer.error().text));
-    const auto bytes = (*answer).getView().asChars();
-    reply.run_on_worker([reply, text = std::string{(*answer).getText()},
-                         encoded = std::string{bytes.begin(), bytes.size()}] {
-      reply.send(node_command_response(text, encoded));
-    });
-  };
+void send_command_reply(const http_reply& reply, std::uint64_t view_version,
+                        const std::vector<std::string>& behind = {}) {
+  reply.send({200, make_json<message::NodeCommandReply>([&](auto out) {
+                out.setOutcome("done");
+                out.setText("");
+                out.setViewVersion(view_version);
+                write_names(behind, out.initBehind(static_cast<unsigned>(behind.size())));
+              })});
 }
 
 }  // namespace
+
+void respond_with_command(const node_context& node,
+                          const std::function<void(message::ClusterCommand::Builder)>& fill,
+                          bool awaits_nodes, const http_reply& reply) {
+  reply.set_fallback(node.timing.request_timeout + 3 * event_loop_grace,
+                     unknown_response("the node does not respond; repeat the command"));
+  const auto on_committed = [registry = node.registry, awaits_nodes,
+                             reply](const std::string& view) {
+    const auto committed = decode_view(view);
+    const auto version = committed ? (*committed).version : 0;
+    if (!awaits_nodes) return send_command_reply(reply, version);
+    post(registry->find(view_agent_key()),
+         await_view{version, [reply, version](const auto& behind) {
+                      send_command_reply(reply, version, behind);
+                    }});
+  };
+  send_cluster_command(
+      node, fill,
+      [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
+        if (!answer && answer.error().code == errc::invalid_config)
+          return reply.send(http_failure(409, "rejected", "rejected", answer.error().text));
+        if (!answer) return reply.send(unknown_response(answer.error().text));
+        reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {
+          on_committed(view);
+        });
+      });
+}
+
+http_response describe_node_keys(const node_context& node) {
+  const auto view = node.view();
+  if (view->generation() == 0) return http_error(503, "the node has no cluster view yet");
+  std::vector<std::string> pinned;
+  for (const auto& each : view->nodes)
+    if (!each.key_hash.empty()) pinned.push_back(each.key_hash);
+  return {200, make_json<message::NodeKeys>([&](auto out) {
+            write_names(view->revoked_keys,
+                        out.initRevoked(static_cast<unsigned>(view->revoked_keys.size())));
+            write_names(pinned, out.initPinned(static_cast<unsigned>(pinned.size())));
+          })};
+}
 
 http_response describe_view(const node_context& node) {
   auto view = *node.view();
@@ -64,16 +92,20 @@ void handle_node_command(const node_context& node, const http_request& request,
   const auto slash = target.find('/');
   const auto name = target.substr(0, slash);
   const auto action = slash == std::string::npos ? "" : target.substr(slash + 1);
-  if (name.empty() || (action != "drain" && action != "undrain" && action != "remove"))
-    return reply.send(http_error(404, "the path is /api/v1/nodes/NAME/drain, undrain or remove"));
+  if (name.empty() ||
+      (action != "drain" && action != "undrain" && action != "remove" && action != "revoke"))
+    return reply.send(
+        http_error(404, "the path is /api/v1/nodes/NAME/drain, undrain, remove or revoke"));
+  if (action == "revoke" && !node.certificates)
+    return reply.send(http_failure(409, "rejected", "rejected",
+                                   "without TLS, nodes have no keys; use `nodes remove`"));
   if (!request.query.empty()) return reply.send(http_error(400, "this path has no parameters"));
-  reply.set_fallback(node.timing.request_timeout + event_loop_grace,
-                     unknown_response("the node does not respond; repeat the command"));
   const auto fill = [&](message::ClusterCommand::Builder command) {
+    if (action == "revoke") return command.setRevokeNode(name);
     if (action == "drain") return command.setDrain(name);
     return action == "undrain" ? command.setUndrain(name) : command.setRemove(name);
   };
-  send_cluster_command(node, fill, respond_to_node_command(reply));
+  respond_with_command(node, fill, action == "revoke", reply);
 }
 
 }  // namespace understudy

@@ -1,6 +1,7 @@
 #pragma once
-/// The HTTP route that creates join tokens. The route has its own access check, because the body
-/// may contain the key of the certificate authority, which must not appear in the audit event.
+/// The HTTP routes that create, list and revoke join tokens. They have their own access check,
+/// because the body may contain the key of an intermediate authority, which must not appear in the
+/// audit line.
 
 #include "actors/http/http_access.hpp"
 #include "runtime/net/http/http_server.hpp"
@@ -15,9 +16,9 @@ inline constexpr std::string_view token_needs_tls_text =
     "a cluster without TLS uses no join tokens; join over loopback without a token, or enable TLS "
     "(see docs/operate/security.md)";
 
-/// Handles a POST with the optional JSON members `valid_seconds`, `replaces` and `authority`.
-/// Requires the role `operate`. Responds with {"token": TEXT}, or with 409 if the controller has
-/// rejected the token.
+/// Requires the role `operate`. A GET returns a message::TokenList. A POST of a
+/// message::TokenRequest returns {"token": TEXT}, or 409 if the controller has rejected the token.
+/// A POST to the paths tokens/ID/revoke and tokens/all/revoke responds like handle_node_command().
 void handle_token_request(const node_context& node, const http_request& request,
                           const http_access& access, const http_reply& reply);
 

@@ -7,6 +7,7 @@
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/replica/reporting.hpp"
+#include "runtime/config/live_rate.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -33,7 +34,7 @@ struct group_limits {
   /// of that snapshot is the threshold instead.
   std::uint64_t snapshot_bytes = 128u << 20;
   /// Bytes per second at which a snapshot is written, or sent to one follower.
-  std::uint64_t snapshot_rate = 64u << 20;
+  live_rate snapshot_rate = 64u << 20;
   /// Bytes of a snapshot that are written or sent in one step.
   std::size_t snapshot_chunk_bytes = 256u << 10;
   /// Maximum number of snapshots that a leader sends concurrently.

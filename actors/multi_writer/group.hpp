@@ -8,6 +8,7 @@
 #include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
 #include "runtime/cluster/cluster_view.hpp"
+#include "runtime/config/live_rate.hpp"
 #include "runtime/config/patterns.hpp"
 #include "runtime/crdt/merge_plan.hpp"
 #include "runtime/metrics.hpp"
@@ -26,8 +27,7 @@ struct limits {
   log_options log{};
   log_retention retain{};  ///< The entries that the log keeps although a snapshot covers them.
   std::uint64_t snapshot_bytes = 128u << 20;  ///< The growth of the log between two snapshots.
-  std::uint64_t snapshot_rate = 64u
-                                << 20;  ///< The bytes per second for writing or sending a snapshot.
+  live_rate snapshot_rate = 64u << 20;  ///< The bytes per second for writing or sending a snapshot.
   std::uint64_t loss_journal_bytes = 64u << 20;  ///< The maximum size of the loss journal.
   std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
   std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.

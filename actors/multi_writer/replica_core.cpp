@@ -389,7 +389,7 @@ void replica_core::write_snapshot() {
   std::chrono::duration<double> pause{1};
   if (!open_->data->log().is_full())
     pause *= static_cast<double>(open_->compactor.append_chunk()) /
-             static_cast<double>(group_.limits.snapshot_rate);
+             static_cast<double>(group_.limits.snapshot_rate.get());
   self_.after(std::chrono::duration_cast<duration>(pause), [this] { write_snapshot(); });
 }
 

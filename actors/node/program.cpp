@@ -22,6 +22,7 @@
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_metrics.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/memory_limit.hpp"
@@ -146,7 +147,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     if (!actor.is_singleton())
       spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
   // A simulated node has no address, certificate or file of its own.
-  if (node->loop != nullptr)
+  if (node->settings)
     spec.children.push_back(
         {.name = "node announcer",
          .start = start_with(metadata::spawn_node_announcer, node, plan->config)});
@@ -366,7 +367,9 @@ node_program make_program(const app& application, const cluster_config& config,
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));
-    node->move_budget = std::make_shared<transfer_budget>(shared.config->moves.bytes_per_second);
+    node->move_budget = std::make_shared<transfer_budget>(
+        node->settings ? node->settings->move_rate()
+                       : live_rate{shared.config->moves.bytes_per_second});
     plan->rocks = rocks_engine_if_used(*shared.config, *node);
     plan->node_table = std::make_shared<node_status_table>();
     plan->root_children = std::make_shared<child_registry>();

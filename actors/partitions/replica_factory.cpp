@@ -7,6 +7,7 @@
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/node/memory_limit.hpp"
 
@@ -35,6 +36,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .existing = environment.config->existing,
       .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
       .on_commit = environment.on_commit};
+  if (node.settings) made.limits.snapshot_rate = node.settings->snapshot_rate();
   fit_to_memory(node, made.limits.uncommitted_bytes);
   made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
   if (environment.adjust_limits && definition.name() != metadata_group_name)
@@ -127,6 +129,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
     made.existing =
         environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
+    if (node->settings) made.limits.snapshot_rate = node->settings->snapshot_rate();
     fit_to_memory(*node, made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
     return made;

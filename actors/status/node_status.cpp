@@ -4,7 +4,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/resource_status.hpp"
-#include "runtime/cluster/user_directory.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 
@@ -53,11 +53,6 @@ void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_
   out.setWarning(warning);
 }
 
-bool has_other_users(const user_directory& users, const cluster_view& view) {
-  const auto own = users.own_file().text;
-  return !own.empty() && !view.users.text.empty() && own != view.users.text;
-}
-
 void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
                    const std::vector<reported_service>& services, const std::string& node,
                    bool per_partition) {
@@ -104,10 +99,12 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   }
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
-  if (node.users && has_other_users(*node.users, *view.cluster))
-    status.setOtherUsersFrom(view.cluster->users.publisher);
-  status.setSettingsOutdated(!node.received_settings.empty() &&
-                             node.received_settings != view.cluster->settings);
+  if (const auto settings = node.settings ? node.settings->current() : nullptr;
+      settings && !settings->restart_keys.empty()) {
+    const auto& keys = settings->restart_keys;
+    write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
+    status.setSettingsOutdated(true);
+  }
   add_entity_status(node, status);
   add_resource_status(node, status);
 }

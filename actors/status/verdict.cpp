@@ -243,13 +243,10 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
     add("the certificate of " + node.name + " needs attention: " + warning.cStr(),
         "renew the certificate");
-  if (status.getSettingsOutdated())
-    add(node.name + " still runs with the previous shared settings, including users and anonymous",
-        "restart " + node.name);
-  if (status.hasOtherUsersFrom())
-    add(fmt::format("the users file of {} differs from the users that {} has published", node.name,
-                    status.getOtherUsersFrom().cStr()),
-        "copy the current users file to each node that has a users file");
+  if (const auto keys = status.getRestartKeys(); keys.size() > 0)
+    add(fmt::format("{} needs a restart for the changed setting {}{}", node.name, keys[0].cStr(),
+                    keys.size() > 1 ? fmt::format(" and {} more", keys.size() - 1) : ""),
+        "restart " + node.name + ", and wait for /readyz before you restart the next node");
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
       add(fmt::format("messages of {} are waiting on {}: {}", outbox.getService().cStr(), node.name,

@@ -9,6 +9,7 @@
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
+#include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
@@ -262,7 +263,8 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
     // The memory of a frozen node shows what would have followed if the handler had returned.
-    if (!context || !context->entity_host || sim_.node(name).frozen()) continue;
+    if (!context || !context->entity_host || !sim_.node(name).current_incarnation()->alive)
+      continue;
     for (const auto& each : context->entity_host->services())
       for (std::uint32_t i = 0; i < each.partitions; ++i)
         each.index.with(i, [&](const entities::partition_work& work) {

@@ -1,11 +1,17 @@
 #include "apps/cli/admin_client.hpp"
 
 #include "actors/http/admin_responses.hpp"
+#include "apps/cli/server_screen.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/printable.hpp"
+#include "runtime/users/user_table.hpp"
 
+#include <fmt/format.h>
+
+#include <thread>
 #include <utility>
 
 #include "messages/http.capnp.h"
@@ -38,8 +44,19 @@ result<http_response> call_node(const cluster_config& config, const node_config&
     request.headers.insert_or_assign(target_node_header, config.name + "/" + node.name);
   const auto credentials = client_credentials::from_environment(config);
   if (!credentials) return failure{errc::unreachable, credentials.error().text};
-  auto response = http_call(address, request, timeout, *credentials,
-                            node.name.empty() ? "" : node_certificate_name(config, node));
+  const auto call = [&] {
+    return http_call(address, request, timeout, screened(*credentials),
+                     node.name.empty() ? "" : node_certificate_name(config, node));
+  };
+  auto response = call();
+  // A new cluster needs a moment after its start to commit its users.
+  static const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{4};
+  while (response && response->status == 503 &&
+         response->body.find(users_pending_text) != std::string::npos &&
+         std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds{50});
+    response = call();
+  }
   if (response && response->status == http_misdirected_request)
     return failure{errc::unreachable,
                    "another node responds at " + to_string(address) + ": " + response->body};
@@ -75,6 +92,14 @@ std::string explanation_in(const http_response& response) {
   if (from_json(response.body, error, unknown_fields::skip) && error.hasError())
     return error.getError().cStr();
   return "the node responded with " + response.body;
+}
+
+void warn_of_nodes_behind(const std::vector<std::string>& names) {
+  for (const auto& each : names)
+    fmt::print(stderr,
+               "warning: {} has not confirmed the change, and follows when it reaches another "
+               "node; stop it if the change cannot wait\n",
+               printable(each));
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

@@ -36,6 +36,9 @@ result<http_response> call_first_reachable(const cluster_config& config,
 /// Returns the sentence for the operator in a response that is an error or a message::HttpOutcome.
 std::string explanation_in(const http_response& response);
 
+/// Warns on stderr of the nodes `names`, which have not confirmed a change.
+void warn_of_nodes_behind(const std::vector<std::string>& names);
+
 /// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 

@@ -76,6 +76,10 @@ class command_parser {
         ->check(CLI::Range(1, 36'500));
     command->add_option("--host", options.hosts, "Another DNS name or IP address of the node")
         ->allow_extra_args(false);
+    command
+        ->add_option("--permit", options.permitted,
+                     "init: sign only for this domain or network, such as 10.0.0.0/8")
+        ->allow_extra_args(false);
     command->footer(
         "init writes DIR/ca.crt and DIR/ca.key. node and user write ca.crt, tls.crt and tls.key "
         "to\n"
@@ -85,18 +89,23 @@ class command_parser {
 
   /// Adds the subcommand `users`, whose options are stored in `options`.
   void add_users_command(users_options& options) {
-    auto* command = add_command("users", "List or change the users in a users file");
-    command->add_option("ACTION", options.action, "list, add, remove, rotate or retire")
-        ->check(CLI::IsMember({"list", "add", "remove", "rotate", "retire"}))
+    auto* command = add_command("users", "List or change the users");
+    command
+        ->add_option("ACTION", options.action, "list, export, add, set, remove, rotate or retire")
+        ->check(CLI::IsMember({"list", "export", "add", "set", "remove", "rotate", "retire"}))
         ->capture_default_str();
     command->add_option("NAME", options.name, "The user to change");
-    command->add_option("--role", options.role, "The role of a new user: read, write or operate");
-    command->add_option("--prefix", options.prefixes, "Limit a new user to keys with this prefix")
+    command->add_option("--role", options.role,
+                        "add, set: the role, which is read, write or operate");
+    command
+        ->add_option("--prefix", options.prefixes,
+                     "add, set: limit the user to keys with this prefix")
         ->allow_extra_args(false);
-    command->add_option("--file", options.file, "The users file (default: from the configuration)");
+    command->add_option("--file", options.file, "Use only this users file");
+    command->add_flag("--force", options.force, "Allow removing the last operator");
     command->footer(
         "add and rotate print a new secret on the last line. After rotate, both secrets are\n"
-        "valid until retire removes the older secret. A node notices a change within 2 seconds.\n"
+        "valid until retire removes the older secret. export prints a users file.\n"
         "The other commands log in with the secret in the file UNDERSTUDY_SECRET_FILE.");
   }
 

@@ -1,3 +1,4 @@
+#include "actors/http/settings_api.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/command_parser.hpp"
@@ -5,10 +6,17 @@
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/discovery.hpp"
 #include "apps/cli/commands/join_command.hpp"
+#include "apps/cli/commands/node_configuration.hpp"
+#include "apps/cli/commands/settings_command.hpp"
+#include "apps/cli/launcher/descriptors.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
+#include "apps/cli/server_screen.hpp"
+#include "runtime/live/output/line_output.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
 #include <algorithm>
+#include <cstring>
+#include <unistd.h>
 #include <utility>
 
 namespace understudy {
@@ -27,6 +35,8 @@ struct cli_options {
   recover_options recover;
   certs_options certs;
   users_options users;
+  settings_options settings;
+  std::string data;  ///< The data directory of a stopped node, for `settings` and `users`.
   lead_options lead;
   dead_letters_options dead_letters;
   backup_command_options backup;
@@ -103,11 +113,10 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   add_key("priority", "The node's preference in elections, 0 to 100 (default: 1)");
   add_key("memory_max", "The node's memory limit, such as 2GiB");
   add_key("interface", "The network interface for virtual addresses");
+  add_key("audit_file", "The file for the audit lines (default: the standard output)");
   add_key("tls", "The directory of the node's certificate (default with a token: DATA/tls)");
   for_join(run->add_option("--token-file", options.token_file,
                            "The file with the join token (default: $UNDERSTUDY_JOIN_TOKEN)"));
-  for_join(
-      run->add_option("--users", options.users, "A users file (default: the cluster's users)"));
   for_join(run->add_option("--cluster", options.cluster, "Join only a cluster of this name"));
   for_join(
       run->add_flag("--replace", options.replaces, "Take the name of a node whose data is lost"));
@@ -148,7 +157,7 @@ int run_in_processes(const command_parser& parser, cli_options& cli, const app& 
   cli.run.log = parser.logging(severity::info);
   if (cli.join.seeds.empty()) {
     cli.join.file = parser.config_file();
-    auto file = load_config(cli.join.file, schema, local_nodes{cli.run.node});
+    auto file = configure_from_file(cli.join.file, schema, local_nodes{cli.run.node}, false);
     if (!file) return usage_error(file.error().text);
     if (!file->find_node(cli.run.node))
       return usage_error(unknown_node_message(*file, cli.run.node));
@@ -197,15 +206,31 @@ void add_losses_command(command_parser& parser, cli_options& cli) {
 
 void add_nodes_command(command_parser& parser, nodes_options& options, token_options& token) {
   auto* command = parser.add_command(
-      "nodes", "List the nodes and moves, drain or remove a node, or create a join token");
-  command->add_option("ACTION", options.action, "list, drain, undrain, remove or token")
-      ->check(CLI::IsMember({"list", "drain", "undrain", "remove", "token"}))
+      "nodes", "List the nodes and moves, drain or remove a node, or manage join tokens");
+  command->add_option("ACTION", options.action, "list, drain, undrain, remove, revoke or token")
+      ->check(CLI::IsMember({"list", "drain", "undrain", "remove", "revoke", "token"}))
       ->capture_default_str();
-  command->add_option("NAME", options.name, "The node to drain, undrain or remove");
+  command->add_option("NAME", options.name, "The node to drain, undrain, remove or revoke");
   command->add_flag("--json", options.json, "Print the list as JSON");
   command->add_flag("--no-wait", options.no_wait, "Do not wait until the replicas have moved");
-  command->add_option("--authority", token.authority,
-                      "token: the directory from certs init (default: the parent of a node's tls)");
+  command->add_option(
+      "--authority", token.authority,
+      "token: first give the cluster an intermediate authority from this directory");
+  command->add_option("--uses", token.uses, "token: the number of nodes to admit")
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
+  command->add_option("--host", token.hosts, "token: a further host for their certificates")
+      ->allow_extra_args(false);
+  auto* list = command->add_flag("--list", token.lists, "token: list the valid tokens");
+  auto* all = command->add_flag("--revoke-all", token.revokes_all, "token: revoke all tokens")
+                  ->excludes(list);
+  command->add_option("--revoke", token.revoked_id, "token: revoke the token with this id")
+      ->check([](const std::string& id) {
+        return id.size() == 12 && id.find_first_not_of("0123456789abcdef") == id.npos
+                   ? ""
+                   : "pass an id from `nodes token --list`";
+      })
+      ->excludes(list, all);
   command->add_option("--replace", token.replaces, "token: allow only replacing this node");
   command->add_option("--valid-seconds", token.valid_seconds, "token: the lifetime")
       ->check(CLI::Range(1, 366 * 86'400))
@@ -215,6 +240,21 @@ void add_nodes_command(command_parser& parser, nodes_options& options, token_opt
       "drains\n"
       "a node, even a dead node, and then takes the node out of the cluster. Every action is safe\n"
       "to repeat. To add a node, use run --join.");
+}
+
+void add_settings_commands(command_parser& parser, cli_options& cli) {
+  auto* command = parser.add_command("settings", "Show or change the cluster's shared settings");
+  command->add_option("ACTION", cli.settings.action, "show or apply")
+      ->check(CLI::IsMember({"show", "apply"}))
+      ->capture_default_str();
+  command->add_flag("--dry-run", cli.settings.dry_run,
+                    "apply: only print and check the difference");
+  command->footer("apply commits the tables of the configuration file, apart from [[node]].");
+  parser.add_users_command(cli.users);
+  for (const auto* each : {"settings", "users"})
+    parser.find_command(each)->add_option("--data", cli.data,
+                                          "Repair the stopped node with this data directory");
+  parser.find_command("users")->get_option("--data")->excludes("--file");
 }
 
 void add_recover_command(command_parser& parser, recover_options& options) {
@@ -285,7 +325,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   status->footer("The exit code is 0 if every service is available, otherwise 1.");
 
   parser.add_certs_command(cli.certs);
-  parser.add_users_command(cli.users);
+  add_settings_commands(parser, cli);
   add_losses_command(parser, cli);
   add_nodes_command(parser, cli.nodes, cli.token);
   add_recover_command(parser, cli.recover);
@@ -320,18 +360,44 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
       ->required()
       ->expected(2, 5);
   call->footer(call_help_text(application));
-  for (const auto* each :
-       {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters", "losses"})
+  for (const auto* each : {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters",
+                           "losses", "settings", "users"})
     parser.find_command(each)->add_option(
         "--admin", cli.admin,
         "The admin address of any node, HOST:PORT. Needs no configuration file");
 }
 
-local_nodes local_nodes_of(const command_parser& parser, const cli_options& cli) {
-  if (parser.is_selected("recover")) return local_nodes{cli.recover.node};
-  const bool runs_all =
-      parser.is_selected("cluster") || (parser.is_selected("run") && cli.run.node.empty());
-  return runs_all ? local_nodes{} : local_nodes{cli.run.node};
+/// Runs `run`, `cluster` or `recover`, which use the data directories of the file's nodes.
+int use_local_nodes(const command_parser& parser, cli_options& cli, const app& application,
+                    const app_factory& make_app) {
+  // A signal must wait for the nodes' own queue while the other nodes are asked for the view.
+  if (parser.is_selected("run")) (void)signal_queue{};
+  const auto& name = parser.is_selected("recover") ? cli.recover.node : cli.run.node;
+  auto config = configure_from_file(parser.config_file(), config_language_of(application),
+                                    name.empty() ? local_nodes{} : local_nodes{name},
+                                    parser.is_selected("run"));
+  if (!config) return usage_error(config.error().text);
+  // A recovery takes its nodes from the file, and cannot be undone.
+  if (parser.is_selected("recover") && config->is_received)
+    return usage_error("nothing was changed: correct " + config->file);
+  validate_entities(application, *config);
+  if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
+  if (parser.is_selected("recover")) {
+    screen_servers(*config);
+    return run_recover_command(application, *config, cli.recover);
+  }
+  cli.run.log = parser.logging(severity::info);
+  return run_nodes(make_app, *config, cli.run);
+}
+
+/// Runs `settings` or `users` on the data directory of a stopped node.
+int repair_node(const command_parser& parser, const cli_options& cli, const cluster_config& file,
+                const config_schema& schema) {
+  const bool is_users = parser.is_selected("users");
+  const auto store = offline_store(cli.data, is_users ? users_path : settings_path);
+  if (!store) return report_failure(store.error().text);
+  return is_users ? run_users_command(cli.users, *store)
+                  : run_settings_command(cli.settings, file, {}, schema, *store);
 }
 
 /// Runs a command that calls the nodes of a running cluster.
@@ -339,12 +405,13 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
                  const cluster_config& file) {
   if (const auto credentials = client_credentials::from_environment(file); !credentials)
     return usage_error(credentials.error().text);
+  screen_servers(file);
   // A single request needs only one of the file's nodes, and must not wait for the others.
   if (parser.is_selected("call") && cli.admin.empty() &&
       (cli.call.node.empty() || file.find_node(cli.call.node)))
     return call_service(application, file, cli.call, cli.call_args);
   const auto found = cli.admin.empty()
-                         ? discover_cluster(file)
+                         ? discover_cluster(file, config_language_of(application))
                          : discover_cluster_at(cli.admin, file, config_language_of(application));
   if (!found)
     return report_failure(found.error().text,
@@ -352,8 +419,15 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
   const auto& config = (*found).config;
   if (cli.nodes.action == "token")
     return cli.nodes.name.empty()
-               ? run_token_command(file, config, cli.token)
+               ? run_token_command(config, cli.token)
                : usage_error("nodes token takes no name; omit the name, or use --replace NAME");
+  if (cli.token.lists || cli.token.revokes_all || !cli.token.revoked_id.empty())
+    return usage_error("--list, --revoke and --revoke-all belong to `nodes token`");
+  if (parser.is_selected("users"))
+    return run_users_command(cli.users, cluster_store(*found, users_path));
+  if (parser.is_selected("settings"))
+    return run_settings_command(cli.settings, file, *(*found).view, config_language_of(application),
+                                cluster_store(*found, settings_path));
   if (parser.is_selected("nodes")) return run_nodes_command(config, *(*found).view, cli.nodes);
   if (parser.is_selected("losses")) return replay_losses(application, config, cli.losses);
   if (parser.is_selected("status")) return show_status(*found, cli.status);
@@ -374,24 +448,32 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (cli.run.processes > 1 && cli.run.process != 0)
     return run_in_processes(parser, cli, application, make_app);
   if (!cli.join.seeds.empty()) return run_joined_node(parser, cli, application, make_app);
+  if (parser.is_selected("run") || parser.is_selected("cluster") || parser.is_selected("recover"))
+    return use_local_nodes(parser, cli, application, make_app);
+  const auto schema = config_language_of(application);
+  const bool needs_nodes = cli.admin.empty() && cli.data.empty();
   const auto load = [&] {
-    return load_config(parser.config_file(), config_language_of(application),
-                       local_nodes_of(parser, cli));
+    return load_config(parser.config_file(), schema, local_nodes{""},
+                       needs_nodes ? file_purpose::running : file_purpose::settings);
   };
   if (parser.is_selected("certs")) return run_certs_command(cli.certs, load);
-  if (parser.is_selected("users")) return run_users_command(cli.users, load);
-  if (!cli.admin.empty() && !parser.names_config_file())
-    return call_cluster(parser, cli, application, {});
-  auto config = load();
-  if (!config) return usage_error(config.error().text);
-  validate_entities(application, *config);
-  if (parser.is_selected("run")) {
-    cli.run.log = parser.logging(severity::info);
-    return run_nodes(make_app, *config, cli.run);
-  }
-  if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
-  if (parser.is_selected("recover")) return run_recover_command(application, *config, cli.recover);
-  return call_cluster(parser, cli, application, *config);
+  if (!cli.users.file.empty()) return run_users_command(cli.users);
+  const bool needs_file = needs_nodes || cli.settings.action == "apply" ||
+                          (cli.data.empty() && parser.names_config_file());
+  const auto file = needs_file ? load() : cluster_config{};
+  if (!file) return usage_error(file.error().text);
+  if (needs_file) validate_entities(application, *file);
+  if (!cli.data.empty()) return repair_node(parser, cli, *file, schema);
+  return call_cluster(parser, cli, application, *file);
+}
+
+/// Replaces the process with a new start of the program. Returns only after an error.
+int start_again(char** argv) {
+  line_output::shared({})->flush();
+  std::error_code ignored;
+  ::execv(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv);
+  return report_failure(std::string{"cannot start again: "} + std::strerror(errno) +
+                        "; restart the node");
 }
 
 }  // namespace
@@ -406,7 +488,8 @@ int main(int argc, char** argv, const app_factory& make_app) {
   return parser.execute(argc, argv, [&] {
     validate_services(application);
     validate_pages(application);
-    return dispatch(parser, cli, application, make_app);
+    const auto code = dispatch(parser, cli, application, make_app);
+    return code == start_again_code ? start_again(argv) : code;
   });
 }
 

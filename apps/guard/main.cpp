@@ -41,7 +41,15 @@ int dispatch(const understudy::command_parser& parser, cli_options& cli) {
     return (*loaded).cluster;
   };
   if (parser.is_selected("certs")) return understudy::run_certs_command(cli.certs, load_cluster);
-  if (parser.is_selected("users")) return understudy::run_users_command(cli.users, load_cluster);
+  if (parser.is_selected("users") && cli.users.file.empty()) {
+    const auto cluster = load_cluster();
+    if (!cluster) return understudy::usage_error(cluster.error().text);
+    cli.users.file = (*cluster).users;
+    if (cli.users.file.empty())
+      return understudy::usage_error(parser.config_file() +
+                                     ": cluster.users: missing; set this key, or pass --file");
+  }
+  if (parser.is_selected("users")) return understudy::run_users_command(cli.users);
   const auto settings = guard::load(parser.config_file(), own);
   if (!settings) return understudy::usage_error(settings.error().text);
   cli.run.log = parser.logging(understudy::severity::info);

@@ -189,6 +189,13 @@ groups:
           summary: "{{ $labels.instance }} has invalid certificate files or an invalid users file."
           description: "The node uses the previous files, and would not start again. The log names the file."
 
+      - alert: UnderstudyAuditLinesLost
+        expr: increase(understudy_audit_lines_lost_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit lines."
+          description: "Free the disk of audit_file, or read the standard output. The warning audit_line_lost has each line."
+
       - alert: UnderstudyDeadLetters
         expr: max by (job, service) (understudy_dead_letters) > 0
         for: 5m

@@ -322,6 +322,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: 'understudy_audit_lines_lost_total{job="understudy",instance="a:8101"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyAuditLinesLost}
+      - eval_time: 6m
+        alertname: UnderstudyAuditLinesLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
+            exp_annotations:
+              summary: "a:8101 cannot write its audit lines."
+              description: "Free the disk of audit_file, or read the standard output. The warning audit_line_lost has each line."
+
+  - interval: 1m
+    input_series:
       - series: 'understudy_dead_letters{job="understudy",instance="a:8101",service="kv"}'
         values: 0x4 1x20
     alert_rule_test:

@@ -66,6 +66,35 @@ bool cluster_view::is_dropped(std::string_view group) const {
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 
+bool cluster_view::accepts_key(const std::string& key_hash, bool is_from_cluster) const {
+  if (std::ranges::count(revoked_keys, key_hash) > 0) return false;
+  // A node without a committed view knows no keys, and must be able to fetch a view.
+  return !is_from_cluster || generation() == 0 ||
+         std::ranges::count(nodes, key_hash, &peer::key_hash) > 0;
+}
+
+std::string join_token::id() const {
+  return secret_hash.substr(secret_hash.size() - std::min<std::size_t>(secret_hash.size(), 12));
+}
+
+void view_cell::record_peer_version(node_id node, std::uint64_t version) {
+  const std::lock_guard lock{mutex_};
+  peer_versions_[node] = version;
+}
+
+std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id self) const {
+  const std::lock_guard lock{mutex_};
+  std::vector<std::string> names;
+  for (const auto& each : current_->nodes) {
+    const auto found = peer_versions_.find(each.id);
+    const auto known = each.id == self                 ? current_->version
+                       : found != peer_versions_.end() ? found->second
+                                                       : 0;
+    if (known < version) names.push_back(each.name);
+  }
+  return names;
+}
+
 view_ptr view_cell::current() const {
   const std::lock_guard lock{mutex_};
   return current_;

@@ -59,6 +59,11 @@ struct peer {
   /// True if the node votes in the groups of the services, but stores none of their records. Never
   /// changes while the node is in the cluster.
   bool is_witness = false;
+  /// The hashes of the public keys that the node has used with certificates from the operator,
+  /// oldest first. Removing the node revokes all of them.
+  std::vector<std::string> file_keys = {};
+  /// The hosts that the cluster has checked at the node's join, and signs in each renewal.
+  std::vector<std::string> certified_hosts = {};
 
   friend bool operator==(const peer&, const peer&) = default;
 };
@@ -115,23 +120,36 @@ struct assignment {
   friend bool operator==(const assignment&, const assignment&) = default;
 };
 
-/// A join token that has not expired yet. The view does not contain the token's secret.
+/// A join token. The view does not contain the token's secret.
 struct join_token {
-  std::string secret_hash;         ///< The SHA-256 hash of the secret.
+  std::string secret_hash;         ///< The result of hash_secret().
   std::int64_t expires_at_ms = 0;  ///< In milliseconds since the Unix epoch.
   std::string replaces = {};       ///< The node that the token may replace, or empty.
+  std::string creator = {};        ///< The name of a user. Empty for an anonymous client.
+  std::uint32_t uses = 1;          ///< The number of nodes that the token admits.
+  /// The hosts that the cluster signs for these nodes, besides their addresses.
+  std::vector<std::string> hosts = {};
+  std::vector<std::string> admitted_keys = {};  ///< The key hashes of the nodes that have joined.
+  bool is_revoked = false;
+
+  /// Returns the name by which operators refer to the token: the last 12 digits of the hash.
+  std::string id() const;
+  /// Returns true if the token admits a further node at `time_ms`.
+  bool is_usable(std::int64_t time_ms) const {
+    return !is_revoked && time_ms < expires_at_ms && admitted_keys.size() < uses;
+  }
 
   friend bool operator==(const join_token&, const join_token&) = default;
 };
 
-/// The contents of the users file that was changed last on any node. The nodes without a users file
-/// check logins against these users.
-struct published_users {
-  std::string text = {};           ///< See user_table::to_toml(). Empty if no node has users.
-  std::int64_t changed_at_ms = 0;  ///< The cluster time of the change.
-  std::string publisher = {};      ///< The name of the node that has the file.
+/// The cluster's settings or users. A change names the version on which it is based
+/// (compare-and-set), so that a repeated or delayed change cannot undo a later change.
+struct versioned_text {
+  std::string text = {};
+  /// The version of the view that last changed the text, or 0 for the text of a new cluster.
+  std::uint64_t version = 0;
 
-  friend bool operator==(const published_users&, const published_users&) = default;
+  friend bool operator==(const versioned_text&, const versioned_text&) = default;
 };
 
 /// One version of the cluster's nodes and of the assignment of partitions to nodes.
@@ -161,15 +179,20 @@ struct cluster_view {
   std::map<std::string, placement, std::less<>> placements = {};
   /// The names of the most recently removed nodes, oldest first.
   std::vector<std::string> removed_nodes = {};
-  /// The settings that all nodes share: the configuration file without its [[node]] tables.
-  std::string settings = {};
+  /// The settings that all nodes share (runtime/config/shared_settings.hpp).
+  versioned_text settings = {};
   std::vector<join_token> tokens = {};
   /// How long a node may be unreachable before its replicas are rebuilt on other nodes.
   std::uint32_t rebuild_after_ms = 0;
   /// True if the node has built the view from its configuration file, and still waits for a view
   /// that the metadata group has committed.
   bool is_provisional = false;
-  published_users users = {};
+  /// The users, as written by user_table::to_toml(). The text may be empty.
+  versioned_text users = {};
+  /// The `file_keys` of removed and replaced nodes, oldest first.
+  std::vector<std::string> revoked_keys = {};
+  /// A hash of the authority with which the cluster signs, or empty. A change starts the renewals.
+  std::string authority_id = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;
@@ -183,6 +206,10 @@ struct cluster_view {
   /// Returns true if no active node runs `group` any more. A dropped group keeps its placement for
   /// a rollback, but does not move, and delays no drain or removal.
   bool is_dropped(std::string_view group) const;
+  /// Returns true if a node may use the key with the hash `key_hash`. A certificate from the
+  /// cluster's own authority counts only for a key that the view pins, because the authority's key
+  /// lies on the disks of current and former nodes.
+  bool accepts_key(const std::string& key_hash, bool is_from_cluster) const;
   std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
 
   friend bool operator==(const cluster_view&, const cluster_view&) = default;
@@ -203,9 +230,15 @@ class view_cell {
   view_ptr current() const;
   /// Makes `next` the current view. Returns false, and changes nothing, unless `next` is newer.
   bool publish(cluster_view next);
+  /// Records the view version in the latest heartbeat of `node`.
+  void record_peer_version(node_id node, std::uint64_t version);
+  /// Returns the names of the nodes that are not known to have the view `version` or a newer view.
+  /// `self` is the local node.
+  std::vector<std::string> nodes_behind(std::uint64_t version, node_id self) const;
 
  private:
   mutable std::mutex mutex_;
+  std::map<node_id, std::uint64_t> peer_versions_;
   view_ptr current_ = std::make_shared<const cluster_view>(cluster_view{.version = 0});
 };
 

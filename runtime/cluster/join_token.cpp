@@ -29,13 +29,29 @@ result<token_parts> parse_join_token(std::string_view text) {
                  "the join token is malformed; pass the whole last line that `nodes token` prints"};
 }
 
+std::string revoked_key_text(const std::string& name) {
+  return "the key of node " + name +
+         " was revoked when the node was removed or replaced; issue a new "
+         "certificate with `certs node`, or join with a token from `nodes token`";
+}
+
 result<join_token> find_join_token(const cluster_view& view, std::string_view secret,
-                                   const std::string& name, std::int64_t time_ms) {
+                                   const std::string& name, const std::string& key_hash,
+                                   std::int64_t time_ms) {
   // The comparison of hashes needs no constant time, because a hash does not reveal the secret.
   const auto found = std::ranges::find(view.tokens, hash_secret(secret), &join_token::secret_hash);
   if (found == view.tokens.end())
     return failure{errc::invalid_config,
                    "the cluster does not know this join token; create a token with `nodes token`"};
+  if (found->is_revoked)
+    return failure{errc::invalid_config,
+                   "the join token was revoked; create a new token with `nodes token`"};
+  // A node that has crashed during its join repeats the join with the same key.
+  if (found->admitted_keys.size() >= found->uses &&
+      std::ranges::count(found->admitted_keys, key_hash) == 0)
+    return failure{errc::invalid_config,
+                   "the join token is used up; create a new token with `nodes token`, and pass "
+                   "--uses for several nodes"};
   if (time_ms >= found->expires_at_ms)
     return failure{errc::invalid_config,
                    "the join token has expired; create a new token with `nodes token`"};

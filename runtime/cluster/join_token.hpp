@@ -24,9 +24,14 @@ std::string format_join_token(const token_parts& token);
 /// not repeat the text.
 result<token_parts> parse_join_token(std::string_view text);
 
-/// Returns the token of `view` that `secret` belongs to, if the token lets the node `name` join at
-/// `time_ms`, in milliseconds since the Unix epoch. The error is one sentence for the operator.
+/// Returns the reason for refusing the node `name`, whose key the cluster has revoked.
+std::string revoked_key_text(const std::string& name);
+
+/// Returns the token of `view` that `secret` belongs to, if the token lets the node `name` with the
+/// key `key_hash` join at `time_ms`, in milliseconds since the Unix epoch. The error is one
+/// sentence for the operator.
 result<join_token> find_join_token(const cluster_view& view, std::string_view secret,
-                                   const std::string& name, std::int64_t time_ms);
+                                   const std::string& name, const std::string& key_hash,
+                                   std::int64_t time_ms);
 
 }  // namespace understudy

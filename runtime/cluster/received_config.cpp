@@ -3,6 +3,7 @@
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/config/common_tables.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
@@ -19,7 +20,8 @@ toml::table own_node_table(const own_settings& own) {
   for (const auto& [key, text] : own.keys) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if ((key == "weight" || key == "priority") && error == std::errc{} && *end == '\0')
+    if ((key == "weight" || key == "priority" || key == "memory_max") && error == std::errc{} &&
+        *end == '\0')
       table.insert_or_assign(key, number);
     else
       table.insert_or_assign(key, text);
@@ -31,7 +33,9 @@ toml::table own_node_table(const own_settings& own) {
 failure without_position(const config_error& error) {
   std::string text = error.what();
   text.erase(0, text.find(": ") + 2);
-  if (!text.starts_with("node.")) return {errc::invalid_config, received_file + ": " + text};
+  if (!text.starts_with("node."))
+    return {errc::invalid_config,
+            received_file + ": " + text + "; change the cluster's settings with `settings apply`"};
   text.replace(0, 5, "--");
   std::replace(text.begin(), std::ranges::find(text, ':'), '_', '-');
   if (text.starts_with("--name:")) text.replace(0, 6, "--node");
@@ -53,8 +57,19 @@ status check_has_services(const toml::table& root, const config_schema& schema) 
           errc::invalid_config,
           "this program has the service \"" + name +
               "\", but the cluster does not; run the same program as the other nodes, or "
-              "first upgrade a node that has a configuration file"};
+              "pass a file with the service's table to --config"};
   return done{};
+}
+
+/// Returns the settings of `view`, with the tables of `file_settings` for the services and
+/// singletons that the cluster does not know yet.
+std::string with_new_groups(const cluster_view& view, const std::string& file_settings,
+                            const config_schema& schema) {
+  auto singletons = schema.singletons;  // A singleton's table is optional.
+  std::erase_if(singletons, [&view](const auto& name) { return view.placements.contains(name); });
+  return with_missing_tables(
+      with_missing_tables(view.settings.text, file_settings, "service", schema.services),
+      file_settings, "singleton", singletons);
 }
 
 std::vector<node_config> other_nodes_of(const cluster_view& view, const own_settings& own) {
@@ -67,12 +82,12 @@ std::vector<node_config> other_nodes_of(const cluster_view& view, const own_sett
 }  // namespace
 
 result<own_settings> complete_from_file(own_settings own, const std::string& file) {
-  return load_toml(file, [&own](const toml_reader& root) {
+  return load_toml(file, [&own, &file](const toml_reader& root) {
     const auto from = root.with_variables();
-    if (const auto cluster = from.table("cluster")) {
-      if (own.cluster.empty()) own.cluster = cluster->string_or("name", "");
-      if (own.users.empty()) own.users = cluster->string_or("users", "");
-    }
+    if (const auto cluster = from.table("cluster"); cluster && own.cluster.empty())
+      own.cluster = cluster->string_or("name", "");
+    own.file = file;
+    own.file_settings = shared_settings_of(from);
     for (const auto& node : from.elements_of("node")) {
       if (node.string("name") != own.name) continue;
       for (const auto& key : node.keys())
@@ -98,19 +113,22 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
 result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
                                        const config_schema& schema) {
   try {
-    auto table = toml::parse(view.settings);
+    const auto settings = with_new_groups(view, own.file_settings, schema);
+    auto table = toml::parse(settings);
     table.insert_or_assign("node", toml::array{own_node_table(own)});
-    if (auto* cluster = table["cluster"].as_table(); cluster != nullptr && !own.users.empty())
-      cluster->insert_or_assign("users", own.users);
     if (const auto known = check_has_services(table, schema); !known) return known.error();
+    auto any_table = schema;  // Another version of the program may have further tables.
+    for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
     keep_only_tables(table, "service", schema.services);
     keep_only_tables(table, "singleton", schema.singletons);
     const toml_reader root{table, "", received_file};
-    auto config = read_received_file(root, received_file, schema, other_nodes_of(view, own));
-    config.shared_settings = view.settings;
+    auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
+    if (!own.file.empty()) config.file = own.file;
+    config.shared_settings = settings;
+    config.file_settings = own.file_settings;
+    config.has_stored_settings = true;
     config.seeds = own.seeds;
     config.nodes.front().is_witness = own.is_witness;
-    config.uses_published_users = !config.users.empty() && own.users.empty();
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +
@@ -122,20 +140,11 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
   }
 }
 
-std::string with_removed_services(const std::string& next, const std::string& previous) {
-  try {
-    auto merged = toml::parse(next);
-    const auto older = toml::parse(previous);
-    const auto* services = older["service"].as_table();
-    if (services == nullptr) return next;
-    merged.insert("service", toml::table{});
-    bool has_changed = false;
-    if (auto* kept = merged["service"].as_table())
-      for (const auto& [name, table] : *services) has_changed |= kept->insert(name, table).second;
-    return has_changed ? toml_reader{merged, "", received_file}.text_without("node") : next;
-  } catch (const toml::parse_error&) {
-    return next;
-  }
+result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
+  return received_config(
+      view,
+      {"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}, {"interface", "unused"}}},
+      schema);
 }
 
 }  // namespace understudy

@@ -1,18 +1,16 @@
 #pragma once
-/// Holds the current users of one node, and follows the changes of their source.
+/// Holds the current users of one node, and reports the clients that the node has refused.
 ///
-/// The source is the node's own users file. A node that has joined without a users file uses the
-/// users in its stored cluster view. In both cases, a login needs no other node. An invalid or
-/// missing file leaves the previous users in effect.
+/// The users come from the cluster view (node_settings.hpp), or in `guard` from a file
+/// (users_file.hpp). A login therefore needs no other node.
 
 #include <understudy/config.hpp>
 
-#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/metrics.hpp"
+#include "runtime/ports/clock.hpp"
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/users/user_table.hpp"
 
-#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -26,55 +24,45 @@ enum class denial : unsigned char {
   not_permitted,   ///< The user's role or prefixes do not cover the request.
 };
 
-/// The users of one node. The const functions are thread-safe.
+/// Returns the role of the clients that have not logged in.
+user_role anonymous_role_of(const cluster_config& cluster);
+
+/// The users of one node. Thread-safe.
 class user_directory {
  public:
-  /// Reads the users file of `cluster`, or the users of `views`. `log` and `registry` receive the
-  /// directory's reports.
-  /// @returns null if the configuration gives every client all rights, and `errc::invalid_config`
-  ///   if the file is unreadable or invalid.
-  static result<std::shared_ptr<user_directory>> open(const cluster_config& cluster,
-                                                      std::shared_ptr<const view_cell> views,
-                                                      std::shared_ptr<log_sink> log,
-                                                      std::shared_ptr<metrics> registry);
+  /// Creates a directory that gives every client all rights.
+  user_directory(std::shared_ptr<const clock> time, std::shared_ptr<log_sink> log,
+                 std::shared_ptr<metrics> registry)
+      : clock_(std::move(time)), log_(std::move(log)), registry_(std::move(registry)) {}
 
-  /// Returns the current users. Never returns null.
+  /// Returns the current users, or null if every client has all rights. Once the function has
+  /// returned a table, it never returns null again.
   std::shared_ptr<const user_table> current() const;
 
-  /// Returns the users of the node's own file, with the time of the file's last change by the local
-  /// clock. The text is empty if the node has no users file.
-  published_users own_file() const;
-
-  /// Reads the source again, and blocks meanwhile. Call once per second, from one thread. A file's
-  /// new contents take effect only when two consecutive calls have read the same contents, because
-  /// a half-written file would disconnect the users that are missing.
-  void reload();
+  /// Makes `next` the current users.
+  void replace(user_table next);
+  /// Like replace(), for the users of a committed view.
+  void adopt_from_cluster(user_table next);
+  /// Accepts no login until adopt_from_cluster(). Does nothing after that call.
+  void await_cluster(user_role anonymous);
 
   /// Counts a refused request of the client at the address `peer`, and logs at most ten refusals
-  /// between two calls of reload(). `protocol` is a metric label, such as "http". `user` must be
-  /// empty unless the client has logged in, because a wrong name may be a misplaced secret.
+  /// per second. `protocol` is a metric label, such as "http". `user` must be empty unless the
+  /// client has logged in, because a wrong name may be a misplaced secret.
   void report(denial reason, const char* protocol, const std::string& peer,
               const std::string& user = {}) const;
 
  private:
-  user_directory() = default;
-  result<std::string> read_source() const;
-  status adopt(const result<std::string>& contents);
+  bool may_log_denial() const;
 
-  std::string file_;                        ///< Empty if the node has no users file.
-  std::shared_ptr<const view_cell> views_;  ///< Null unless the view is the source.
-  std::string source_name_;
-  user_role anonymous_ = user_role::none;
+  std::shared_ptr<const clock> clock_;
   std::shared_ptr<log_sink> log_;
   std::shared_ptr<metrics> registry_;
-  metrics::gauge is_rejected_;
-  /// The source's contents, or the read error, at the last reload() and at the last adopt().
-  std::string last_read_, last_adopted_;
-  mutable std::atomic<std::uint64_t> recent_denials_{0};
-  bool is_adopted_ = false;   ///< True if the last adopt() has succeeded.
-  mutable std::mutex mutex_;  ///< Guards `table_` and `own_file_`.
+  mutable std::mutex mutex_;  ///< Guards the members below.
   std::shared_ptr<const user_table> table_;
-  published_users own_file_;
+  bool has_cluster_users_ = false;
+  mutable time_point denials_reset_at_{};
+  mutable unsigned recent_denials_ = 0;
 };
 
 }  // namespace understudy

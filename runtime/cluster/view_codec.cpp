@@ -16,7 +16,6 @@ namespace {
 constexpr std::uint32_t view_format = 1;
 constexpr unsigned view_default_priority = 1;
 constexpr std::size_t view_file_bytes_max = 64u << 20;
-const std::string view_file = "cluster-view";
 
 capnp::Data::Reader view_data(std::string_view bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
@@ -82,9 +81,11 @@ assignment read_assignment(message::ClusterView::Assignment::Reader from) {
 
 cluster_view read_view(message::ClusterView::Reader from) {
   cluster_view view{.version = from.getVersion(),
-                    .settings = from.getSettings(),
+                    .settings = read_text(from.getSettings()),
                     .rebuild_after_ms = from.getRebuildAfterMillis(),
-                    .users = read_users(from.getUsers())};
+                    .users = read_text(from.getUsers()),
+                    .revoked_keys = read_names(from.getRevokedKeys()),
+                    .authority_id = from.getAuthorityId()};
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
@@ -94,9 +95,7 @@ cluster_view read_view(message::ClusterView::Reader from) {
   for (const auto each : from.getPlacements())
     view.placements[each.getGroup()] = read_placement(each);
   view.removed_nodes = read_names(from.getRemovedNodes());
-  for (const auto each : from.getTokens())
-    view.tokens.push_back(
-        {view_string(each.getSecretHash()), each.getExpiresAtMillis(), each.getReplaces()});
+  for (const auto each : from.getTokens()) view.tokens.push_back(read_token(each));
   return view;
 }
 
@@ -132,6 +131,8 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setKeyHash(view_data(node.key_hash));
   write_names(node.missing_groups, to.initMissingGroups(list_size(node.missing_groups)));
   to.setIsWitness(node.is_witness);
+  write_names(node.file_keys, to.initFileKeys(list_size(node.file_keys)));
+  write_names(node.certified_hosts, to.initCertifiedHosts(list_size(node.certified_hosts)));
 }
 
 peer read_node(message::ClusterNode::Reader from) {
@@ -148,17 +149,40 @@ peer read_node(message::ClusterNode::Reader from) {
           .certificate_name = from.getCertificateName(),
           .key_hash = view_string(from.getKeyHash()),
           .missing_groups = read_names(from.getMissingGroups()),
-          .is_witness = from.getIsWitness()};
+          .is_witness = from.getIsWitness(),
+          .file_keys = read_names(from.getFileKeys()),
+          .certified_hosts = read_names(from.getCertifiedHosts())};
 }
 
-void write_users(const published_users& users, message::ClusterView::Users::Builder to) {
-  to.setText(users.text);
-  to.setChangedAtMillis(users.changed_at_ms);
-  to.setPublisher(users.publisher);
+void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {
+  to.setText(from.text);
+  to.setVersion(from.version);
 }
 
-published_users read_users(message::ClusterView::Users::Reader from) {
-  return {from.getText(), from.getChangedAtMillis(), from.getPublisher()};
+versioned_text read_text(message::ClusterView::VersionedText::Reader from) {
+  return {from.getText(), from.getVersion()};
+}
+
+void write_token(const join_token& token, message::ClusterView::Token::Builder to) {
+  to.setSecretHash(view_data(token.secret_hash));
+  to.setExpiresAtMillis(token.expires_at_ms);
+  to.setReplaces(token.replaces);
+  to.setCreator(token.creator);
+  to.setUses(token.uses);
+  write_names(token.hosts, to.initHosts(list_size(token.hosts)));
+  write_names(token.admitted_keys, to.initAdmittedKeys(list_size(token.admitted_keys)));
+  to.setIsRevoked(token.is_revoked);
+}
+
+join_token read_token(message::ClusterView::Token::Reader from) {
+  return {.secret_hash = view_string(from.getSecretHash()),
+          .expires_at_ms = from.getExpiresAtMillis(),
+          .replaces = from.getReplaces(),
+          .creator = from.getCreator(),
+          .uses = from.getUses(),
+          .hosts = read_names(from.getHosts()),
+          .admitted_keys = read_names(from.getAdmittedKeys()),
+          .is_revoked = from.getIsRevoked()};
 }
 
 void write_placement(const std::string& group, const cluster_view::placement& placement,
@@ -196,15 +220,13 @@ std::string encode_view(const cluster_view& view) {
   for (unsigned i = 0; const auto& [group, placement] : view.placements)
     write_placement(group, placement, placements[i++]);
   write_names(view.removed_nodes, to.initRemovedNodes(list_size(view.removed_nodes)));
-  to.setSettings(view.settings);
+  write_text(view.settings, to.initSettings());
   auto tokens = to.initTokens(list_size(view.tokens));
-  for (unsigned i = 0; i < tokens.size(); ++i) {
-    tokens[i].setSecretHash(view_data(view.tokens[i].secret_hash));
-    tokens[i].setExpiresAtMillis(view.tokens[i].expires_at_ms);
-    tokens[i].setReplaces(view.tokens[i].replaces);
-  }
+  for (unsigned i = 0; i < tokens.size(); ++i) write_token(view.tokens[i], tokens[i]);
   to.setRebuildAfterMillis(view.rebuild_after_ms);
-  write_users(view.users, to.initUsers());
+  write_text(view.users, to.initUsers());
+  write_names(view.revoked_keys, to.initRevokedKeys(list_size(view.revoked_keys)));
+  to.setAuthorityId(view.authority_id);
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());
@@ -223,21 +245,21 @@ result<cluster_view> decode_view(std::string_view bytes) {
   }
 }
 
-status store_view(disk& storage, const cluster_view& view) {
+status store_view(disk& storage, const cluster_view& view, const std::string& file) {
   const auto bytes = encode_view(view);
-  return replace_file(storage, view_file, view_checksum(bytes) + bytes);
+  return replace_file(storage, file, view_checksum(bytes) + bytes);
 }
 
-result<cluster_view> load_view(disk& storage) {
+result<cluster_view> load_view(disk& storage, const std::string& file) {
   constexpr auto checksum_bytes = sizeof(XXH64_canonical_t);
   // A second read distinguishes a damaged file from a transient read error.
   for (int attempt = 0; attempt < 2; ++attempt) {
-    auto content = read_whole_file(storage, view_file, view_file_bytes_max);
+    auto content = read_whole_file(storage, file, view_file_bytes_max);
     if (!content) return content.error();
     const auto bytes = std::string_view{*content}.substr(std::min(checksum_bytes, content->size()));
     if (content->starts_with(view_checksum(bytes))) return decode_view(bytes);
   }
-  return failure{errc::corrupted, view_file + ": is damaged"};
+  return failure{errc::corrupted, file + ": is damaged"};
 }
 
 }  // namespace understudy

@@ -14,14 +14,18 @@
 
 namespace understudy {
 
+inline const std::string view_file = "cluster-view";
+
 /// The maximum number of nodes in a cluster.
 inline constexpr std::size_t cluster_nodes_max = 256;
 
 /// Copies `names` into `to`, which must have the same size.
 void write_names(const std::vector<std::string>& names, capnp::List<capnp::Text>::Builder to);
 std::vector<std::string> read_names(capnp::List<capnp::Text>::Reader from);
-void write_users(const published_users& users, message::ClusterView::Users::Builder to);
-published_users read_users(message::ClusterView::Users::Reader from);
+void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to);
+versioned_text read_text(message::ClusterView::VersionedText::Reader from);
+void write_token(const join_token& token, message::ClusterView::Token::Builder to);
+join_token read_token(message::ClusterView::Token::Reader from);
 void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to);
 peer read_node(message::ClusterNode::Reader from);
 void write_placement(const std::string& group, const cluster_view::placement& placement,
@@ -34,8 +38,8 @@ std::string encode_view(const cluster_view& view);
 result<cluster_view> decode_view(std::string_view bytes);
 
 /// Atomically replaces the stored view. Blocks until the view is durable.
-status store_view(disk& storage, const cluster_view& view);
+status store_view(disk& storage, const cluster_view& view, const std::string& file = view_file);
 /// Reads the stored view. Blocks. Errors: not_found, corrupted, newer_format, disk errors.
-result<cluster_view> load_view(disk& storage);
+result<cluster_view> load_view(disk& storage, const std::string& file = view_file);
 
 }  // namespace understudy

@@ -18,10 +18,18 @@ struct local_nodes {
   bool contains(const std::string& node) const { return !only || *only == node; }
 };
 
+/// What a file must contain besides valid tables.
+enum class file_purpose {
+  founding,  ///< Enough nodes, hosts and zones for a new cluster.
+  running,   ///< At least one node. The cluster may have further nodes.
+  settings,  ///< Nothing.
+};
+
 /// Like load_config(), but does not require the environment variables that only other nodes use.
 /// Defined in config.cpp.
 result<cluster_config> load_config(const std::string& file, const config_schema& schema,
-                                   const local_nodes& local);
+                                   const local_nodes& local,
+                                   file_purpose purpose = file_purpose::founding);
 
 /// Opens /dev/null for each of stdin, stdout and stderr that is closed. Call this function first in
 /// main(). If a program is started with a closed descriptor (`kv run >&-`), the next opened file

@@ -21,8 +21,8 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
 /// Reads a `[[node]]` table except for `priority`. The values of `endpoint_keys` are stored in
 /// node_config::frontends. The table may also contain `other_keys`.
 ///
-/// Only the node itself uses `data`, `tls`, `listen` and `interface`. Unless the node is one of
-/// `local`, these keys may refer to unset variables, which then stay in the value.
+/// Only the node itself uses `data`, `tls`, `listen`, `interface` and `audit_file`. Unless the node
+/// is one of `local`, these keys may refer to unset variables, which then stay in the value.
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
                             const std::vector<std::string>& other_keys, const local_nodes& local);
 
@@ -31,8 +31,8 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
                             const std::vector<std::string>& public_keys);
 
-/// Reads a whole configuration whose only `[[node]]` table belongs to a node that has joined the
-/// cluster. `other_nodes` are the remaining nodes of the cluster view.
+/// Reads a whole configuration whose only `[[node]]` table belongs to a node that takes its
+/// settings from the cluster. `other_nodes` are the remaining nodes of the cluster view.
 cluster_config read_received_file(const toml_reader& root, const std::string& file,
                                   const config_schema& schema,
                                   const std::vector<node_config>& other_nodes);

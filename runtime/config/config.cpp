@@ -4,6 +4,7 @@
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
@@ -200,7 +201,7 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
                 cluster_config& out) {
   constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
   std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight"};
-  if (uses_virtual_addresses(out)) keys.emplace_back("interface");
+  if (out.is_received || uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
@@ -211,10 +212,9 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
     checks.add(from, node);
   }
-  if (out.nodes.empty()) file.fail("node", "missing; add a table [[node]] for each node");
 }
 
-/// Reads the replication factor of each service. Requires that the nodes have been read.
+/// Reads the replication factor of each service.
 void read_replicas(const toml_reader& file, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     if (!from.has("replicas")) continue;
@@ -222,9 +222,8 @@ void read_replicas(const toml_reader& file, cluster_config& out) {
       from.fail("replicas",
                 "cannot be combined with witnesses, which vote in every partition; remove one of "
                 "the two keys");
-    const auto nodes = out.is_received ? INT32_MAX : static_cast<std::int64_t>(out.nodes.size());
     std::ranges::find(out.services, name, &service_config::name)->replicas =
-        static_cast<std::uint32_t>(from.integer_or("replicas", 1, nodes, nodes));
+        static_cast<std::uint32_t>(from.integer_or("replicas", 1, 256, 0));
   }
 }
 
@@ -253,7 +252,7 @@ void check_failure_domains(const toml_reader& file, const cluster_config& config
 
 /// Marks the nodes that the key `witnesses` names. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
-  if (out.is_received) return;  // The cluster view says which nodes are witnesses.
+  if (out.is_received || out.nodes.empty()) return;
   std::set<std::string> names;
   for (const auto& [service, from] : file.tables_of("service")) {
     std::set<std::string> listed;
@@ -374,6 +373,7 @@ std::vector<std::string> read_http_hosts(const toml_reader& from) {
 /// `other_nodes` is null unless the configuration was received from a cluster.
 cluster_config read_file(const toml_reader& root, const std::string& file,
                          const config_schema& schema, const local_nodes& local = {},
+                         file_purpose purpose = file_purpose::founding,
                          const std::vector<node_config>* other_nodes = nullptr) {
   const auto from = other_nodes == nullptr ? root.with_variables() : root;
   std::vector<std::string> known{"cluster", "timing",  "link",      "log",
@@ -382,7 +382,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   from.allow_only(known);
   cluster_config config;
   config.file = file;
-  config.shared_settings = from.text_without("node");
+  config.file_settings = config.shared_settings = shared_settings_of(from);
   config.is_received = other_nodes != nullptr;
   read_cluster_table(
       from, {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts"},
@@ -398,11 +398,14 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   if (auto moves = from.table("moves")) read_moves(*moves, config.moves);
   read_services(from, schema, config);
   read_nodes(from, schema, local, config);
+  const bool is_founding = purpose == file_purpose::founding;
+  if (config.nodes.empty() && purpose != file_purpose::settings)
+    from.fail("node", "missing; add a table [[node]] for each node");
   check_anonymous_access(from, config, schema.public_frontend_keys);
-  if (!config.is_received) check_failure_domains(from, config);
+  if (is_founding) check_failure_domains(from, config);
   read_replicas(from, config);
   read_witnesses(from, config);
-  if (!config.is_received) check_priorities(from, config);
+  if (is_founding) check_priorities(from, config);
   read_service_addresses(from, config);
   if (other_nodes != nullptr)
     config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());
@@ -451,8 +454,8 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
 
 node_config read_node_table(const toml_reader& from, const std::vector<std::string>& endpoint_keys,
                             const std::vector<std::string>& other_keys, const local_nodes& local) {
-  std::vector<std::string> known{"name", "address", "listen",          "admin",
-                                 "data", "tls",     "certificate_name"};
+  std::vector<std::string> known{"name", "address", "listen",           "admin",
+                                 "data", "tls",     "certificate_name", "audit_file"};
   known.insert(known.end(), other_keys.begin(), other_keys.end());
   known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
   from.allow_only(known);
@@ -472,6 +475,7 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   node.data = private_string("data");
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node.interface = private_string("interface");
+  node.audit_file = private_string("audit_file");
   node.tls = private_string("tls");
   if (from.has("tls") && node.tls.empty()) from.fail("tls", "must be a directory, is empty");
   node.certificate_name = from.string_or("certificate_name", "");
@@ -498,7 +502,7 @@ const singleton_config* cluster_config::find_singleton(std::string_view singleto
 cluster_config read_received_file(const toml_reader& root, const std::string& file,
                                   const config_schema& schema,
                                   const std::vector<node_config>& other_nodes) {
-  return read_file(root, file, schema, {}, &other_nodes);
+  return read_file(root, file, schema, {}, file_purpose::running, &other_nodes);
 }
 
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
@@ -512,9 +516,9 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
 }
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema,
-                                   const local_nodes& local) {
-  return load_toml(file,
-                   [&](const toml_reader& from) { return read_file(from, file, schema, local); });
+                                   const local_nodes& local, file_purpose purpose) {
+  return load_toml(
+      file, [&](const toml_reader& from) { return read_file(from, file, schema, local, purpose); });
 }
 
 }  // namespace understudy

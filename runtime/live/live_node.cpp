@@ -1,10 +1,11 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/cluster/node_contact.hpp"
-#include "runtime/cluster/user_directory.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/live_executor.hpp"
+#include "runtime/live/users_file.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
@@ -130,6 +131,25 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   return done{};
 }
 
+/// Gives `context` its users and shared settings.
+status live_node::follow_settings(node_context& context, const cluster_config& cluster) {
+  context.users =
+      std::make_shared<user_directory>(context.ports.clock, context.ports.log, context.metrics);
+  if (!cluster.shared_settings.empty()) {
+    context.settings = std::make_shared<node_settings>(cluster, load_repair(*disk_), context.users,
+                                                       context.ports.log);
+    if (context.view()->generation() > 0) context.settings->follow(*context.view());
+    return done{};
+  }
+  context.users->replace(user_table{anonymous_role_of(cluster)});
+  const auto file = std::make_shared<users_file>(cluster, context);
+  if (cluster.users.empty()) return done{};
+  if (auto loaded = file->load(); !loaded) return loaded;
+  // On a thread of its own, so that a slow file system delays no actor.
+  users_reloader_ = start_periodic_thread(std::chrono::seconds{1}, [file] { file->reload(); });
+  return done{};
+}
+
 /// Gives `context` the network that `options` select.
 status live_node::connect(node_context& context, const cluster_config& cluster,
                           const node_config& self_config, const live_node_options& options) {
@@ -176,7 +196,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->ports.clock = std::make_shared<live_clock>(system.actors());
   context->ports.random = std::make_shared<live_random>();
   context->ports.executor = live->executor_ = std::make_shared<live_executor>();
-  context->ports.log = options.log ? options.log : std::make_shared<live_log_sink>(options.style);
+  context->metrics = std::make_shared<understudy::metrics>();
+  context->ports.log = options.log ? options.log
+                                   : std::make_shared<live_log_sink>(
+                                         options.style, self_config.audit_file, context->metrics);
   context->ports.disk = live->disk_ = *disk;
   context->cluster = cluster.name;
   context->name = self_config.name;
@@ -187,7 +210,6 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   // The first Hello must already follow the stored view. The program reports a damaged file.
   if (auto stored = load_view(**disk); stored) context->views->publish(std::move(*stored));
   context->timing = cluster.timing;
-  context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   check_secret_files(*context->ports.log, cluster, self_config);
@@ -197,16 +219,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->loop = system.loop();
   context->memory = options.memory;
   context->certificates = certificates;
-  if (cluster.is_received) context->received_settings = cluster.shared_settings;
-  const auto users =
-      user_directory::open(cluster, context->views, context->ports.log, context->metrics);
-  if (!users) return users.error();
-  context->users = *users;
-  // On a thread of its own, so that a slow file system delays no actor.
-  if (*users)
-    live->users_reloader_ = start_periodic_thread(std::chrono::seconds{1},
-                                                  [directory = *users] { directory->reload(); });
-
+  if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
     return connected.error();
   if (certificates)

@@ -59,6 +59,7 @@ class live_node {
   explicit live_node(live_system& system);
   status connect(node_context& context, const cluster_config& cluster,
                  const node_config& self_config, const live_node_options& options);
+  status follow_settings(node_context& context, const cluster_config& cluster);
   void start_watchdog();
   status start_links(const cluster_config& cluster, const node_config& self_config);
 

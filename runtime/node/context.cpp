@@ -1,9 +1,15 @@
 #include "runtime/node/context.hpp"
 
+#include "runtime/cluster/user_directory.hpp"
+
 #include <algorithm>
 #include <cstdio>
 
 namespace understudy {
+
+std::shared_ptr<const user_table> node_context::current_users() const {
+  return users ? users->current() : nullptr;
+}
 
 std::string node_context::name_of(node_id node) const {
   const auto current = view();

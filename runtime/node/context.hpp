@@ -27,11 +27,13 @@ namespace understudy {
 
 class certificate_store;
 class memory_limit;
+class node_settings;
 class request_scheduler;
 class redo_log;
 class telemetry;
 class transfer_budget;
 class user_directory;
+class user_table;
 namespace entities {
 class entity_host;
 }
@@ -71,12 +73,10 @@ struct node_context {
   actor_loop* loop = nullptr;
   /// The node's current TLS certificates. Null if the node does not use TLS, and in a simulation.
   std::shared_ptr<const certificate_store> certificates;
-  /// The users that may log in, and the rights of anonymous clients. Null if the node does not
-  /// restrict its clients.
-  std::shared_ptr<const user_directory> users;
-  /// The shared settings with which the node has started. Empty if the node has a configuration
-  /// file.
-  std::string received_settings;
+  /// The users that may log in, and the rights of anonymous clients. Null in a simulation.
+  std::shared_ptr<user_directory> users;
+  /// The shared settings that are in effect. Null in a simulation, and in `guard`.
+  std::shared_ptr<node_settings> settings;
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
   mutable std::shared_ptr<entities::entity_host> entity_host;
@@ -96,6 +96,8 @@ struct node_context {
   /// Only the event loop accesses this member.
   mutable std::shared_ptr<request_scheduler> scheduler;
 
+  /// Returns the current users, or null if every client has all rights.
+  std::shared_ptr<const user_table> current_users() const;
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.

@@ -46,6 +46,17 @@ void send_cluster_command(const node_context& node,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
                           command_callback on_reply);
 
+/// Asks the view agent to wait until all nodes have the view `version`, for at most 2 s.
+struct await_view {
+  std::uint64_t version;
+  /// Receives the names of the nodes that have not confirmed the view. Runs on the event loop.
+  std::function<void(const std::vector<std::string>&)> on_done;
+};
+
+/// The rejection of a change of the settings or users that is based on an older version.
+inline constexpr std::string_view concurrent_change_text =
+    "another command has changed the settings or users in the meantime; repeat this command";
+
 /// Subscribes `watcher` to the node's cluster view. The partition manager sends `view_changed`
 /// (actors/replica/replica_interface.hpp) to the watcher now and after each change.
 struct watch_view {

@@ -38,6 +38,9 @@ constexpr std::optional<severity> severity_of(std::string_view name) {
   return std::nullopt;
 }
 
+/// The first word of an audit line, which is an event with the field `event` set to "audit".
+inline constexpr std::string_view audit_prefix = "audit:";
+
 /// One key-value pair of a structured log record.
 struct log_field {
   /// The key of the log field. The referenced characters must stay valid until log_sink::write()

@@ -162,6 +162,10 @@ result<std::vector<resolved_address>> resolve_host(const endpoint& address, int 
   auto outcome = lookup.get_future();
   try {
     std::thread{[job = std::move(lookup), finished]() mutable {
+      // The thread may be older than the node's signal queue, and must not take its signals.
+      sigset_t all;
+      ::sigfillset(&all);
+      ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
       job();
       (void)::eventfd_write(finished->get(), 1);
     }}.detach();

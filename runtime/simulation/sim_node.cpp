@@ -185,10 +185,6 @@ void node::defer(event e) {
   deferred_events_.push_back(std::move(e));
 }
 
-bool node::frozen() const {
-  return incarnation_ && !incarnation_->alive;
-}
-
 void node::freeze() {
   // Whatever the actors do in the rest of this iteration has no effect, as the ports are dead.
   incarnation_->died_at = clock_.now();

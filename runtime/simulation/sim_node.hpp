@@ -92,8 +92,6 @@ class node {
   /// Returns true if the node is down after a power loss. Such a node has no kernel that could
   /// refuse connections.
   bool powered_off() const { return powered_off_; }
-  /// Returns true while a handler that never returns keeps the node from running.
-  bool frozen() const;
   /// Returns true between pause() or stall() and the next resume().
   bool paused() const { return paused_; }
   /// Returns true if a graceful shutdown was requested since the last start. A stopping node first

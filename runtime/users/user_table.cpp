@@ -23,6 +23,9 @@ constexpr std::string_view secret_hash_prefix = "sha256:";
 /// A shorter secret can only come from a hash that was written by hand, and is open to guessing.
 constexpr std::size_t secret_bytes_min = 32;
 
+/// The key in the table `[certificates_revoked]` that stands for the names that were dropped.
+constexpr const char* other_names = "_others";
+
 using bits_256 = std::array<unsigned char, 32>;
 
 bool is_secret_hash(std::string_view text) {
@@ -109,7 +112,7 @@ bool user::allows(user_role needed, const key_set& accessed) const {
 result<user_table> user_table::parse(std::string_view text, const std::string& file,
                                      user_role anonymous) {
   auto parsed = read_toml(text, file, [anonymous](const toml_reader& root) {
-    root.allow_only({"user"});
+    root.allow_only({"user", "certificates_revoked"});
     user_table table{anonymous};
     for (const auto& [name, from] : root.tables_of("user")) {
       from.allow_only({"role", "prefixes", "secret_hashes"});
@@ -120,6 +123,12 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
         from.fail("prefixes", "is empty; to allow all keys, remove this line");
       if (const auto added = table.add(std::move(entry)); !added) from.fail("", added.error().text);
     }
+    if (const auto revoked = root.table("certificates_revoked"))
+      for (const auto& name : revoked->keys()) {
+        if (name != other_names && problem_of({name, user_role::read}) != nullptr)
+          revoked->fail("", "a key is not the name of a user");
+        table.revoked_until_ms_[name] = revoked->integer_or(name, 0, INT64_MAX, 0);
+      }
     return table;
   });
   if (parsed) return parsed;
@@ -135,6 +144,9 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
 
 std::string user_table::to_toml() const {
   std::string text = "# The `users` command rewrites this file and does not keep comments.\n";
+  if (!revoked_until_ms_.empty()) text += "\n[certificates_revoked]\n";
+  for (const auto& [name, time_ms] : revoked_until_ms_)
+    text += fmt::format("{} = {}\n", name, time_ms);
   for (const auto& [name, entry] : users_) {
     text += fmt::format("\n[user.{}]\n", name);
     if (!entry.prefixes.empty()) text += "prefixes = " + toml_array_of(entry.prefixes) + "\n";
@@ -148,8 +160,9 @@ std::string user_table::to_toml() const {
 status user_table::add(user entry) {
   if (const char* problem = problem_of(entry)) return failure{errc::invalid_input, problem};
   if (users_.contains(entry.name))
-    return failure{errc::invalid_input,
-                   "the user " + entry.name + " exists; run `users rotate` to create a new secret"};
+    return failure{
+        errc::invalid_input,
+        "the user " + entry.name + " exists; run `users set` or `users rotate` to change it"};
   if (users_.size() >= users_max)
     return failure{errc::invalid_input,
                    fmt::format("there are {} users already; remove a user", users_max)};
@@ -160,7 +173,31 @@ status user_table::add(user entry) {
                        "the user " + name + " has the same secret; give each user a new secret"};
   const auto name = entry.name;
   users_.emplace(name, std::move(entry));
+  if (const auto others = revoked_until_ms_.find(other_names); others != revoked_until_ms_.end())
+    revoked_until_ms_.try_emplace(name, others->second);
   return done{};
+}
+
+void user_table::revoke_certificates(const std::string& name, std::int64_t time_ms) {
+  revoked_until_ms_[name] = std::max(revoked_until_ms_[name], time_ms);
+  if (revoked_until_ms_.size() <= 2 * users_max) return;
+  const auto oldest = std::ranges::min_element(revoked_until_ms_, {}, [this](const auto& each) {
+    return each.first == other_names || users_.contains(each.first) ? INT64_MAX : each.second;
+  });
+  auto& others = revoked_until_ms_[other_names];
+  others = std::max(others, oldest->second);
+  revoked_until_ms_.erase(oldest);
+}
+
+user_table user_table::pending(user_role anonymous) {
+  user_table table{anonymous};
+  table.is_pending_ = true;
+  return table;
+}
+
+bool user_table::has_operator() const {
+  return std::ranges::any_of(
+      users_, [](const auto& each) { return each.second.role == user_role::operate; });
 }
 
 std::optional<login> user_table::log_in(std::string_view name, std::string_view secret) const {
@@ -194,12 +231,10 @@ const user* user_table::find(const login& client) const {
   const auto& hashes = found->second.secret_hashes;
   const bool is_valid =
       client.secret_hash.empty() || std::ranges::count(hashes, client.secret_hash) > 0;
-  return is_valid ? &found->second : nullptr;
-}
-
-std::string audit_event(const login& client, const std::string& peer, const std::string& action) {
-  return fmt::format("audit: {} at {} requests {}", client.user.empty() ? "anonymous" : client.user,
-                     peer, action);
+  const auto revoked = revoked_until_ms_.find(client.user);
+  const bool is_revoked = client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end() &&
+                          client.certificate_issued_ms <= revoked->second;
+  return is_valid && !is_revoked ? &found->second : nullptr;
 }
 
 std::string generate_secret() {

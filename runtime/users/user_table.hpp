@@ -8,6 +8,7 @@
 
 #include <understudy/error.hpp>
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -55,6 +56,8 @@ struct login {
   std::string user = {};  ///< Empty if the client has not logged in.
   /// The hash of the secret that the client has presented. Empty after a login by certificate.
   std::string secret_hash = {};
+  /// After a login by certificate: when the certificate was issued, in ms since the Unix epoch.
+  std::int64_t certificate_issued_ms = 0;
 
   /// Compares the users and the secrets.
   friend bool operator==(const login&, const login&) = default;
@@ -70,6 +73,9 @@ class user_table {
 
   /// Creates a table without users, which gives anonymous clients the role `anonymous`.
   explicit user_table(user_role anonymous = user_role::none) : anonymous_{.role = anonymous} {}
+  /// Returns the table of a node that has not received the cluster's users yet.
+  static user_table pending(user_role anonymous);
+
   /// Parses the TOML document `text`. `file` is the name to use in error messages.
   /// @returns the table, or `errc::invalid_config`. The error never quotes a value of the file.
   static result<user_table> parse(std::string_view text, const std::string& file,
@@ -79,11 +85,20 @@ class user_table {
 
   /// Returns all users, without the anonymous user.
   const user_map& users() const { return users_; }
+  /// Returns true if the table comes from pending().
+  bool is_pending() const { return is_pending_; }
+  /// Returns true if clients that have not logged in lack a right.
+  bool restricts_anonymous() const { return anonymous_.role != user_role::operate; }
+  /// Returns true if a user has the role `operate`.
+  bool has_operator() const;
   /// Adds `entry`. Fails with `errc::invalid_input` if the entry is invalid, if another user has
   /// the same name or secret, or if the table is full.
   status add(user entry);
   /// Removes the user called `name`, if the user exists.
   void remove(const std::string& name) { users_.erase(name); }
+  /// Invalidates the certificates that were issued for `name` up to `time_ms`, in milliseconds
+  /// since the Unix epoch. They stay invalid if a user of that name is added later.
+  void revoke_certificates(const std::string& name, std::int64_t time_ms);
 
   /// Returns the login of the user who has `secret`, or nullopt. A non-empty `name` must be the
   /// name of that user. Hashes are compared in constant time.
@@ -92,16 +107,21 @@ class user_table {
   /// or Basic (RFC 7617).
   std::optional<login> log_in_by_header(std::string_view authorization) const;
   /// Returns the rights of `client`. The pointer is valid until the table changes. Returns null if
-  /// the client's user or secret has been removed.
+  /// the client's user, secret or certificate has been removed.
   const user* find(const login& client) const;
 
  private:
   user_map users_;
   user anonymous_;
+  /// The times of revoke_certificates() by name. The entry `_others` applies to the users that are
+  /// added after older entries have been dropped.
+  std::map<std::string, std::int64_t, std::less<>> revoked_until_ms_;
+  bool is_pending_ = false;
 };
 
-/// Returns the text of the audit event for an operator's `action`. `peer` is the client's address.
-std::string audit_event(const login& client, const std::string& peer, const std::string& action);
+/// The reason why a node refuses logins while user_table::is_pending().
+inline constexpr std::string_view users_pending_text =
+    "the node has not received the cluster's users yet; start the other nodes, or use another node";
 
 /// Returns a new secret of 64 hexadecimal digits from OpenSSL's random number generator.
 /// @throws std::runtime_error if the generator fails.

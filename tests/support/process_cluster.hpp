@@ -46,8 +46,8 @@ class process_cluster {
   /// Gives `node` another `address` from its next start on. The configuration file changes only
   /// if the file lists the node.
   void change_address(const std::string& node);
-  /// Gives `node` a separate configuration file with `service` as the service table. Takes effect
-  /// at the node's next start.
+  /// Gives `node` a separate configuration file with `service` as the service table. The table
+  /// counts only for a new cluster, or after `settings apply` with that file.
   void configure(const std::string& node, const std::string& service);
   /// Simulates a misconfiguration: rewrites the configuration file so that `node` has the address
   /// of the node with the same name in another cluster.

@@ -5,6 +5,7 @@
 #include "runtime/posix/socket.hpp"
 #include "tests/support/client_socket.hpp"
 #include "tests/support/process_cluster.hpp"
+#include "tests/support/scoped_variable.hpp"
 #include "tests/support/test_authority.hpp"
 
 #include <arpa/inet.h>
@@ -113,10 +114,11 @@ class secure_cluster : public process_cluster {
       replace_in(config_file(), name,
                  name + node_keys + "tls = \"" + authority.issue_node(node) + "\"\n");
     }
-    secrets["admin"] = users("add admin --role operate");
-    secrets["writer"] = users("add writer --role write");
-    secrets["reader"] = users("add reader --role read");
-    secrets["shop"] = users("add shop --role write --prefix shop: --prefix cart:");
+    secrets["admin"] = last_line_of("users add admin --role operate --file " + users_file());
+    secrets["writer"] = last_line_of("users add writer --role write --file " + users_file());
+    secrets["reader"] = last_line_of("users add reader --role read --file " + users_file());
+    secrets["shop"] = last_line_of(
+        "users add shop --role write --prefix shop: --prefix cart: --file " + users_file());
     start_all();
     for (const auto& node : nodes())
       if (!is_ready(node)) throw std::runtime_error{"node is not ready: " + output(node)};
@@ -129,19 +131,30 @@ class secure_cluster : public process_cluster {
   }
 
   std::string users_file() const { return directory() + "/users.toml"; }
-  /// Runs the `users` command, and returns the last line of the output.
-  std::string users(const std::string& words) const {
-    auto [code, text] = command("a", "users " + words);
-    if (code != 0) throw std::runtime_error{text};
+  /// Runs a command as the user admin, if that user exists already.
+  command_result operate(const std::string& words) const {
+    const scoped_variable secret{"UNDERSTUDY_SECRET",
+                                 secrets.contains("admin") ? secrets.at("admin") : ""};
+    return command("a", words);
+  }
+
+  /// Like operate(), but returns the last line of the output, and throws if the command fails.
+  std::string last_line_of(const std::string& words) const {
+    auto [code, text] = operate(words);
+    if (code != 0) throw std::runtime_error{words + ": " + text};
     text.pop_back();
     return text.substr(text.rfind('\n') + 1);
   }
+
+  /// Changes the users of the running cluster, and returns the last line of the output.
+  std::string users(const std::string& words) const { return last_line_of("users " + words); }
+
   bool is_ready(const std::string& node) const {
     return eventually([&] { return https("GET /readyz", "", "", node).starts_with("200"); });
   }
-  /// Waits until node a has printed `text`.
-  bool logs(const std::string& text) const {
-    return eventually([&] { return output("a").find(text) != std::string::npos; });
+  /// Waits until `node` has printed `text`.
+  bool logs(const std::string& text, const std::string& node = "a") const {
+    return eventually([&] { return output(node).find(text) != std::string::npos; });
   }
 
   /// Returns a Redis connection to node a. Logs in unless `user` is empty.

@@ -33,6 +33,7 @@
 #include "runtime/net/log_limiter.hpp"           // IWYU pragma: export
 #include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
 #include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
+#include "runtime/node/audit.hpp"                // IWYU pragma: export
 #include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
 #include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
 #include "runtime/posix/socket.hpp"              // IWYU pragma: export

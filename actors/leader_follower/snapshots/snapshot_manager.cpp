@@ -296,7 +296,7 @@ void snapshot_manager::on_chunk_written() {
     return advance();
   }
   const auto seconds = static_cast<double>(writer_->bytes.size()) /
-                       static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate, 1));
+                       static_cast<double>(std::max<std::uint64_t>(limits_.snapshot_rate.get(), 1));
   const auto pause = std::chrono::duration_cast<duration>(std::chrono::duration<double>{seconds}) -
                      (ports_.clock->now() - chunk_started_at_);
   ports_.clock->after(pause, owner_, owner_task([](snapshot_manager& self) {

@@ -38,7 +38,7 @@ void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback
   // A block holds whole records with all their siblings, and so can exceed a frame. The pause after
   // a chunk, which the rate limit requires, must stay well below the receiver's timeout.
   const auto bytes_max = std::min<std::size_t>(
-      {2 * limits_.chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate});
+      {2 * limits_.chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate.get()});
   if (offset >= block_offset_ && offset - block_offset_ < block_.size())
     return callback(
         snapshot_upload::chunk{block_.substr(offset - block_offset_, bytes_max), total_bytes_});

@@ -67,7 +67,7 @@ void snapshot_upload::on_chunk_read(result<chunk> read, time_point started_at) {
   }
   const std::chrono::duration<double> cost{
       static_cast<double>(read->bytes.size()) /
-      static_cast<double>(std::max<std::uint64_t>(settings_.rate, 1))};
+      static_cast<double>(std::max<std::uint64_t>(settings_.rate.get(), 1))};
   next_read_at_ = started_at + std::chrono::duration_cast<duration>(cost);
   if (budget() != nullptr) budget()->consume(read->bytes.size(), owner_.now());
   settings_.total_bytes = read->total_bytes;

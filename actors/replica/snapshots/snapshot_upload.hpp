@@ -10,6 +10,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/config/live_rate.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <functional>
@@ -36,7 +37,7 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
     envelope header;  ///< The envelope of the chunks.
     snapshot_id id;
     std::uint64_t total_bytes = 0;  ///< The size of the snapshot, or 0 if not yet known.
-    std::uint64_t rate = 0;         ///< The limit in bytes per second.
+    live_rate rate = 0;             ///< The limit in bytes per second.
     bool witness = false;           ///< See message::SnapshotChunk::witness.
     /// True if the receiver is a joining replica. The upload then also stays within the node's
     /// budget for moves (transfer_budget.hpp).

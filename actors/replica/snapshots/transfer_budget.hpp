@@ -7,6 +7,7 @@
 /// The sender does not check again after the wait, so no sender starves. The bucket may go into
 /// debt by one chunk per sender, which delays the following chunks.
 
+#include "runtime/config/live_rate.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>
@@ -19,22 +20,18 @@ class transfer_budget {
   /// The bucket holds the bytes of this period.
   static constexpr duration burst = std::chrono::milliseconds{100};
 
-  explicit transfer_budget(std::uint64_t bytes_per_second)
-      : bytes_per_second_(std::max<std::uint64_t>(bytes_per_second, 1)) {}
+  explicit transfer_budget(live_rate rate) : rate_(std::move(rate)) {}
 
   /// Returns the time at which the bytes sent so far are paid for. May be in the past.
   time_point available_at() const { return available_at_; }
 
   /// Records that the node has sent `bytes` for a move at the time `now`.
   void consume(std::size_t bytes, time_point now) {
-    const std::chrono::duration<double> cost{static_cast<double>(bytes) /
-                                             static_cast<double>(bytes_per_second_)};
-    available_at_ =
-        std::max(available_at_, now - burst) + std::chrono::duration_cast<duration>(cost);
+    available_at_ = std::max(available_at_, now - burst) + rate_.time_for(bytes);
   }
 
  private:
-  std::uint64_t bytes_per_second_;
+  live_rate rate_;
   time_point available_at_ = time_point::min();
 };
 

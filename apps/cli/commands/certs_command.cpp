@@ -44,9 +44,17 @@ int run_certs_command(const certs_options& options,
                                : "the name is missing; run certs " + options.action + " NAME");
   if (options.action != "node" && !options.hosts.empty())
     return usage_error("--host applies only to certs node; remove the option");
+  if (!is_init && !options.permitted.empty())
+    return usage_error("--permit applies only to certs init; remove the option");
   if (is_init) {
+    auto permitted = options.permitted;
+    if (!permitted.empty()) {
+      const auto cluster = load_cluster();
+      if (!cluster) return usage_error(cluster.error().text);
+      permitted.insert(permitted.end(), {"node." + (*cluster).name, "user." + (*cluster).name});
+    }
     const auto validity = valid_for_days(options.days.value_or(3650));
-    if (const auto made = create_authority(options.directory, validity); !made)
+    if (const auto made = create_authority(options.directory, validity, permitted); !made)
       return report_failure(made.error().text);
     fmt::print("{0}/ca.crt: a new authority, valid until {1}\nkeep {0}/ca.key off the nodes\n",
                options.directory, utc_text(validity.not_after));

@@ -18,6 +18,8 @@ namespace understudy {
 constexpr int exit_ok = 0;
 constexpr int exit_failed = 1;
 constexpr int exit_usage = 2;
+/// Returned by run_nodes() if the program must start again. Never the exit code of a process.
+constexpr int start_again_code = -1;
 
 /// Prints `text` to stderr as one line, with control characters escaped, and returns `code`.
 inline int report_failure(const std::string& text, int code = exit_failed) {
@@ -49,26 +51,38 @@ struct certs_options {
   std::string directory = "certs";
   std::optional<int> days;  ///< nullopt selects 3650 for an authority, and otherwise 365.
   std::vector<std::string> hosts;
+  std::vector<std::string> permitted;  ///< For `init`: the name constraints.
 };
 
 struct users_options {
-  std::string action = "list";  ///< One of list, add, remove, rotate and retire.
+  std::string action = "list";  ///< One of list, export, add, set, remove, rotate and retire.
   std::string name;
-  std::string role;                   ///< For `add`: read, write or operate.
-  std::vector<std::string> prefixes;  ///< For `add`. Empty allows all keys.
-  std::string file;                   ///< Empty selects the file that the configuration names.
+  std::string role;                   ///< For `add` and `set`: read, write or operate.
+  std::vector<std::string> prefixes;  ///< Empty allows all keys.
+  std::string file;                   ///< The users file to use instead of the cluster's users.
+  bool force = false;  ///< Allows a change after which no user has the role `operate`.
 };
 
 struct cluster_config;
 
-/// Creates a certificate authority, or issues a certificate. Calls `load_cluster` only to issue a
-/// certificate. Returns the exit code.
+/// Creates a certificate authority, or issues a certificate. Calls `load_cluster` only if the
+/// cluster's name is needed. Returns the exit code.
 int run_certs_command(const certs_options& options,
                       const std::function<result<cluster_config>()>& load_cluster);
 
-/// Lists or changes the users in a users file, and prints a new secret alone on the last line.
-/// Calls `load_cluster` only if the options name no file. Returns the exit code.
-int run_users_command(users_options options,
-                      const std::function<result<cluster_config>()>& load_cluster);
+/// The place where a command reads and replaces the settings or the users.
+struct text_store {
+  std::function<result<std::string>()> load;
+  /// Replaces the text that load() has returned. `errc::overloaded` means that the text has changed
+  /// meanwhile, and that the caller should load it again.
+  std::function<status(const std::string&)> save;
+};
+
+/// Lists or changes the users in `store`, and prints a new secret alone on the last line. Returns
+/// the exit code.
+int run_users_command(const users_options& options, const text_store& store);
+
+/// Like run_users_command(), for the file `options.file`.
+int run_users_command(const users_options& options);
 
 }  // namespace understudy

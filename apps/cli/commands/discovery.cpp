@@ -104,9 +104,19 @@ discovered_cluster with_nodes_of(const seed_response& chosen, cluster_config con
   return {std::move(config), std::make_shared<const cluster_view>(view), chosen.seed.name};
 }
 
+/// Returns `file` with the shared settings of `view`, if this program can read them.
+cluster_config with_settings_of(const cluster_view& view, cluster_config file,
+                                const config_schema& schema) {
+  auto config = config_for_command(view, schema);
+  if (!config) return file;
+  config->file = file.file;
+  config->nodes = std::move(file.nodes);
+  return std::move(*config);
+}
+
 }  // namespace
 
-discovered_cluster discover_cluster(cluster_config config) {
+discovered_cluster discover_cluster(cluster_config config, const config_schema& schema) {
   std::vector<std::future<result<seed_response>>> queries;
   std::vector<std::jthread> threads;
   for (const auto* each : admin_nodes(config)) {
@@ -120,7 +130,7 @@ discovered_cluster discover_cluster(cluster_config config) {
     if (auto answer = each.get()) answers.push_back(std::move(*answer));
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
-  return with_nodes_of(*chosen, std::move(config), answers);
+  return with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
 }
 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
@@ -139,13 +149,12 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
                                              ", not to " + config.name +
                                              "; check --admin and --config"};
   if (config.name.empty()) {
-    // A command reads the settings like a joining node. with_nodes_of() drops the stand-in node.
-    const own_settings stand_in{"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}}};
-    auto received = received_config(found.view, stand_in, schema);
+    auto received = config_for_command(found.view, schema);  // with_nodes_of() drops its node.
     if (!received) return received.error();
     config = std::move(*received);
   }
-  auto cluster = with_nodes_of(found, std::move(config), {found});
+  auto cluster =
+      with_nodes_of(found, with_settings_of(found.view, std::move(config), schema), {found});
   // The operator's machine may reach only this node.
   std::stable_partition(cluster.config.nodes.begin(), cluster.config.nodes.end(),
                         [&](const node_config& each) { return each.name == found.seed.name; });

@@ -1,6 +1,7 @@
 #pragma once
 /// Finds the current nodes of a running cluster for the commands. The nodes of the configuration
-/// file are only seeds: the commands use the nodes of the newest cluster view that a seed returns.
+/// file are only seeds: the commands use the nodes and the settings of the newest cluster view that
+/// a seed returns.
 
 #include <understudy/config.hpp>
 
@@ -9,7 +10,7 @@
 namespace understudy {
 
 struct discovered_cluster {
-  /// The configuration, in which the nodes of `view` have replaced the nodes of the file.
+  /// The configuration, in which `view` has replaced the nodes and the shared settings of the file.
   cluster_config config;
   /// Has no nodes if no seed has returned a view. `config` then has the nodes of the file.
   view_ptr view = std::make_shared<const cluster_view>();
@@ -19,7 +20,7 @@ struct discovered_cluster {
 
 /// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the
 /// nodes of another cluster with the same name.
-discovered_cluster discover_cluster(cluster_config config);
+discovered_cluster discover_cluster(cluster_config config, const config_schema& schema);
 
 /// Asks only the node with the admin address `admin` (HOST:PORT). If `config` is empty, the result
 /// has the cluster's own settings, which `schema` describes. Errors: invalid_config for a malformed

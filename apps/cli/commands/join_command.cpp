@@ -1,11 +1,11 @@
 #include "apps/cli/commands/join_command.hpp"
 
 #include "actors/cluster/configured_view.hpp"
-#include "actors/cluster/join_rules.hpp"
 #include "actors/http/token_api.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
-#include "runtime/cluster/received_config.hpp"
+#include "apps/cli/commands/node_configuration.hpp"
+#include "apps/cli/commands/table.hpp"
 #include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
@@ -45,18 +45,6 @@ result<std::optional<token_parts>> read_join_token(const join_options& options) 
   const auto token = text ? parse_join_token(*text) : text.error();
   if (!token) return token.error();
   return std::optional{*token};
-}
-
-/// Returns the newest view that a node which has joined earlier can obtain before its start.
-cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
-  join_request request{own.cluster, {node_id_of(own.name), own.name}};
-  if (own.keys.contains("tls")) {
-    const auto files = read_tls_files(own.keys.at("tls"));
-    const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
-    if (!credentials) return stored;  // The start of the node reports the error.
-    request.credentials = *credentials;
-  }
-  return refresh_view(storage, stored, request, own.seeds);
 }
 
 /// Performs the join of a node whose data directory has no cluster view.
@@ -144,13 +132,6 @@ class join_procedure {
             errc::invalid_config,
             "the cluster runs \"" + name +
                 "\", but this program does not; run the same program as the other nodes"};
-    if (!own_.users.empty()) {
-      const auto text = load_text(own_.users);
-      const auto users = text ? user_table::parse(*text, own_.users) : text.error();
-      if (!users)
-        return failure{errc::invalid_config,
-                       users.error().text + "; name no users file to use the cluster's users"};
-    }
     auto listeners = node.frontends;
     if (node.admin.port != 0) listeners["admin"] = node.admin;
     for (const auto& [key, address] : listeners)
@@ -192,49 +173,83 @@ class join_procedure {
   bool has_reached_node_ = false;  ///< True if the last seed has answered the preview.
 };
 
-/// Returns the directory of `certs init` that has issued the certificates of the nodes in `file`,
-/// or an empty string.
-std::string find_authority_directory(const cluster_config& file) {
-  for (const auto& node : file.nodes) {
-    const auto parent = (std::filesystem::path{node.tls} / "..").lexically_normal();
-    if (!node.tls.empty() && is_existing_file(parent / "ca.key")) return parent;
-  }
-  return {};
+/// Sends a request about tokens, and reads the response into `reply`.
+template <class Reply>
+status call_tokens_api(const cluster_config& cluster, const http_request& request, Reply reply) {
+  auto response = call_first_reachable(cluster, admin_nodes(cluster), request,
+                                       call_timeout(cluster) + std::chrono::seconds{2});
+  if (!response) return response.error();
+  if (response->status != 200) return failure{errc::invalid_input, explanation_in(*response)};
+  return from_json(response->body, reply, unknown_fields::skip);
 }
 
-/// Returns the token, or the cluster's reason. Sends the authority in `directory`, unless empty.
-result<std::string> request_token(const cluster_config& cluster, const token_options& options,
-                                  const std::string& directory) {
-  const auto authority = directory.empty() ? std::string{} : read_authority(directory);
+status print_tokens(const cluster_config& cluster) {
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::TokenList>();
+  const auto called = call_tokens_api(cluster, {"GET", std::string{tokens_path}, ""}, reply);
+  text_table rows{{"ID", "CREATOR", "EXPIRES", "USES LEFT", "REPLACES", "HOSTS"}};
+  const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text; };
+  for (const auto each : reply.asReader().getTokens())
+    rows.push_back({each.getId(), each.getCreator(), each.getExpiresAt(),
+                    std::to_string(each.getUsesLeft()), or_dash(each.getReplaces()),
+                    or_dash(fmt::format("{}", fmt::join(read_names(each.getHosts()), " ")))});
+  if (called) print(rows);
+  return called;
+}
+
+status revoke_tokens(const cluster_config& cluster, const std::string& id) {
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  const auto called = call_tokens_api(
+      cluster, {"POST", std::string{tokens_path} + "/" + id + "/revoke", ""}, reply);
+  warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  if (called) print_line("revoked {}", id == "all" ? "all tokens" : "the token " + id);
+  return called;
+}
+
+status print_new_token(const cluster_config& cluster, const token_options& options) {
+  const auto authority = options.authority.empty()
+                             ? std::string{}
+                             : create_cluster_authority(options.authority, valid_for_days(365));
   if (!authority) return authority.error();
   const auto body = make_json<message::TokenRequest>([&](auto out) {
     out.setValidSeconds(options.valid_seconds);
     out.setReplaces(options.replaces);
     out.setAuthority(*authority);
+    out.setUses(options.uses);
+    write_names(options.hosts, out.initHosts(static_cast<unsigned>(options.hosts.size())));
   });
-  auto response =
-      call_first_reachable(cluster, admin_nodes(cluster), {"POST", std::string{tokens_path}, body},
-                           call_timeout(cluster));
-  if (!response) return response.error();
-  if (response->status != 200) return failure{errc::invalid_input, explanation_in(*response)};
   capnp::MallocMessageBuilder arena;
   auto reply = arena.initRoot<message::TokenReply>();
-  if (auto read = from_json(response->body, reply, unknown_fields::skip); !read)
-    return read.error();
-  return std::string{reply.getToken().cStr()};
+  if (auto called = call_tokens_api(cluster, {"POST", std::string{tokens_path}, body}, reply);
+      !called)
+    return called;
+  if (!options.authority.empty())
+    fmt::print(stderr,
+               "The cluster has a new intermediate authority, valid for one year. {}/ca.key has "
+               "not left this machine.\n",
+               options.authority);
+  fmt::print(stderr, "On the new node, pass this token to run --join with --token-file FILE:\n");
+  fmt::print("{}\n", reply.getToken().cStr());
+  return done{};
 }
 
 }  // namespace
 
 result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
   if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
-  own_settings own{name, options.node_keys, options.cluster, options.users};
+  own_settings own{name, options.node_keys, options.cluster};
   own.is_witness = options.is_witness;
   for (const auto& each : options.seeds) {
     const auto seed = parse_endpoint(each);
     if (!seed) return failure{errc::invalid_config, "--join: " + seed.error().text};
     own.seeds.push_back(*seed);
   }
+  if (!options.settings_file.empty())
+    if (auto other = complete_from_file({name}, options.settings_file)) {
+      own.file = other->file;
+      own.file_settings = other->file_settings;
+    }
   if (options.file.empty()) return own;
   return complete_from_file(std::move(own), options.file);
 }
@@ -260,23 +275,14 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   return procedure.run(std::chrono::seconds{options.timeout_seconds});
 }
 
-int run_token_command(const cluster_config& file, const cluster_config& cluster,
-                      const token_options& options) {
+int run_token_command(const cluster_config& cluster, const token_options& options) {
   if (!cluster.uses_tls() && std::getenv("UNDERSTUDY_TLS") == nullptr)
     return usage_error(std::string{token_needs_tls_text});
-  auto directory = options.authority;
-  auto token = request_token(cluster, options, directory);
-  if (!token && token.error().text == metadata::missing_authority_text) {
-    directory = find_authority_directory(file);
-    if (!directory.empty()) token = request_token(cluster, options, directory);
-  }
-  if (!token) return report_failure(token.error().text);
-  if (!directory.empty())
-    std::fprintf(stderr, "The cluster now holds the authority of %s, and issues certificates.\n",
-                 directory.c_str());
-  std::fprintf(stderr, "On the new node, pass this token to run --join with --token-file FILE:\n");
-  std::printf("%s\n", token->c_str());
-  return exit_ok;
+  const auto outcome = options.lists                 ? print_tokens(cluster)
+                       : options.revokes_all         ? revoke_tokens(cluster, "all")
+                       : !options.revoked_id.empty() ? revoke_tokens(cluster, options.revoked_id)
+                                                     : print_new_token(cluster, options);
+  return outcome ? exit_ok : report_failure(outcome.error().text);
 }
 
 }  // namespace understudy

@@ -16,7 +16,7 @@ struct join_options {
   std::map<std::string, std::string> node_keys;
   std::string file;  ///< The configuration file with further local settings, or empty.
   std::string cluster;
-  std::string users;
+  std::string settings_file;  ///< Like `file`, but only for the tables of new services.
   std::string token_file;
   bool replaces = false;
   bool is_witness = false;
@@ -35,14 +35,18 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
                                     const config_schema& schema);
 
 struct token_options {
-  std::string authority;  ///< The directory of `certs init`. Empty searches the usual places.
+  std::string authority;  ///< The directory of `certs init`, or empty.
   std::string replaces;   ///< The node whose name the holder may take, or empty.
   int valid_seconds = 86'400;
+  unsigned uses = 1;
+  std::vector<std::string> hosts;
+  bool lists = false;
+  std::string revoked_id;  ///< The token to revoke, or empty.
+  bool revokes_all = false;
 };
 
-/// Creates a join token, and prints the token alone on the last line. `file` is the configuration
-/// file, and `cluster` has the running nodes. Returns the exit code.
-int run_token_command(const cluster_config& file, const cluster_config& cluster,
-                      const token_options& options);
+/// Lists or revokes join tokens, or creates one and prints it alone on the last line. `cluster` has
+/// the running nodes. Returns the exit code.
+int run_token_command(const cluster_config& cluster, const token_options& options);
 
 }  // namespace understudy

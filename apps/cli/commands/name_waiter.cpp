@@ -12,7 +12,8 @@ namespace understudy {
 
 result<std::unique_ptr<http_server>> bind_admin_port(const cluster_config& config,
                                                      const node_config& node) {
-  auto names = config.http_hosts;
+  // With shared settings, the server follows `http_hosts` by itself.
+  auto names = config.shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
   names.push_back(node.address.host);
   return http_server::bind(node.admin, std::move(names));
 }
@@ -117,7 +118,7 @@ http_response name_waiter::respond(const http_request& request) const {
   if (request.path == "/healthz") return http_status(200, "starting");
   std::lock_guard lock{mutex_};
   // The reason contains addresses, and the node cannot check logins yet.
-  const bool has_users = !config_.users.empty() || config_.uses_published_users;
+  const bool has_users = !config_.users.empty();
   const std::string reason = has_users ? "the node is starting; see the node's log" : reason_;
   if (request.method == "GET") return http_error(503, reason);
   // The reason tells a client that the request was not executed, and that another node may serve

@@ -5,6 +5,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
@@ -236,6 +237,15 @@ int change_membership(const cluster_config& config, const nodes_options& options
   auto reply = arena.initRoot<message::NodeCommandReply>();
   if (const auto parsed = from_json(response->body, reply, unknown_fields::skip); !parsed)
     return report_failure(parsed.error().text);
+  if (options.action == "revoke") {
+    auto behind = read_names(reply.asReader().getBehind());
+    std::erase(behind, options.name);
+    warn_of_nodes_behind(behind);
+    fmt::print(
+        "the keys of {} are revoked; next, remove the node, or replace it with a new certificate\n",
+        options.name);
+    return exit_ok;
+  }
   if (options.action == "undrain") {
     fmt::print("{} is active, and receives replicas again; follow the moves with: nodes list\n",
                options.name);

@@ -7,6 +7,7 @@
 #include "apps/cli/commands/name_waiter.hpp"
 #include "apps/cli/commands/node_assembly.hpp"
 #include "apps/cli/commands/shutdown_coordinator.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
@@ -17,7 +18,11 @@
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/posix/socket.hpp"
 
+#include <fmt/format.h>
+
 #include <deque>
+#include <fcntl.h>
+#include <filesystem>
 #include <map>
 #include <unistd.h>
 #include <utility>
@@ -124,7 +129,28 @@ struct running_node {
   bool up = false;
 
   const node_context& node() const { return *live->node(); }
+  bool needs_new_start() const {
+    return node().settings && node().settings->current()->needs_new_start;
+  }
 };
+
+/// Announces the next start of a stopped node, and renames the directories that the node has
+/// created for other partitions or another pattern than the cluster has. Their replicas never found
+/// a group.
+void prepare_new_start(const node_context& node, const cluster_config& started) {
+  const auto cluster = node.settings->current();
+  node.ports.log->write(
+      severity::event,
+      fmt::format("{} starts again with the cluster's settings, from which {} differs in {}",
+                  node.name, started.file, fmt::join(cluster->restart_keys, ", ")));
+  for (const auto& each : started.services) {
+    if (!needs_new_files(each, cluster->parsed)) continue;
+    const auto path = node.ports.disk->real_path(traits_of(each.replication).directory(each.name));
+    std::error_code ignored;  // The next start reports a directory that is still there.
+    std::filesystem::rename(path, fmt::format("{}.unused-{}", path, node.ports.clock->wall_ms()),
+                            ignored);
+  }
+}
 
 /// Starts the nodes of this process and runs until all nodes have exited.
 class node_runner {
@@ -173,7 +199,9 @@ result<bool> node_runner::prepare(const node_config& node) {
   auto live = make_live_node(system_, config_, node, options);
   if (!live) return live.error();
   n.live = std::move(*live);
-  if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
+  if (const auto& settings = n.node().settings) settings->start_again = shutdown_.restart_trigger();
+  if (!n.needs_new_start())
+    if (auto prepared = n.assembly->prepare(n.live->node()); !prepared) return prepared.error();
   nodes_.push_back(std::move(n));
   return true;
 }
@@ -188,12 +216,16 @@ void node_runner::start(running_node& n) {
 }
 
 int node_runner::run() {
-  for (auto& n : nodes_) start(n);
-  const auto code = shutdown_.wait([this] { return !all_up(); });
+  auto code = start_again_code;
+  if (std::ranges::none_of(nodes_, &running_node::needs_new_start)) {
+    for (auto& n : nodes_) start(n);
+    code = shutdown_.wait([this] { return !all_up(); });
+  }
   for (auto& n : nodes_) {
     n.admin.reset();
     n.assembly.reset();
     n.live->stop();
+    if (n.needs_new_start()) prepare_new_start(n.node(), config_);
   }
   return code;
 }
@@ -215,7 +247,9 @@ bool node_runner::all_up() {
   if (options_.ready_fd < 0) return true;
   line_output::shared({})->flush();  // The launcher must see the log lines before the ready byte.
   [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
-  close(options_.ready_fd);
+  // The number stays taken, because the program may start again with the same arguments.
+  const owned_socket null{::open("/dev/null", O_WRONLY | O_CLOEXEC)};
+  ::dup2(null.get(), options_.ready_fd);
   return true;
 }
 

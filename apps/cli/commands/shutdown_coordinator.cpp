@@ -63,12 +63,18 @@ bool shutdown_coordinator::is_cancelled_within(std::chrono::milliseconds delay) 
 int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
   if (is_starting) timer_.arm(ready_poll_interval);
   while (!all_exited()) {
-    std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0}, {timer_.fd(), POLLIN, 0}};
+    std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0},
+                            {timer_.fd(), POLLIN, 0},
+                            {stopping_ ? -1 : restart_requested_->fd(), POLLIN, 0}};
     for (const auto& watched : nodes_)
       if (!watched->exit_reason()) fds.push_back({watched->exited.fd(), POLLIN, 0});
     if (poll(fds.data(), fds.size(), -1) < 0 && errno != EINTR)
       throw std::system_error{errno, std::generic_category(), "poll"};
     while (auto received = signals_.next()) on_signal(*received);
+    if (fds[2].revents != 0 && !stopping_) {
+      restarting_ = true;
+      stop_all(caf::exit_reason::user_shutdown);
+    }
     if (!timer_.expired()) continue;
     if (stopping_)
       on_timer();
@@ -76,6 +82,7 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
       timer_.arm(ready_poll_interval);
   }
   nodes_.clear();  // The actor handles must not outlive the actor system.
+  if (restarting_ && !signalled_) return start_again_code;
   return failed_ ? exit_failed : exit_ok;
 }
 
@@ -102,7 +109,7 @@ void shutdown_coordinator::on_timer() {
 }
 
 void shutdown_coordinator::stop_all(caf::exit_reason reason) {
-  if (!std::exchange(stopping_, true)) notifier_.report_stopping();
+  if (!std::exchange(stopping_, true) && !restarting_) notifier_.report_stopping();
   timer_.arm(shutdown_timeout);
   for (const auto& watched : nodes_)
     if (!watched->exit_reason()) caf::anon_send_exit(watched->root, reason);

@@ -37,6 +37,10 @@ class shutdown_coordinator {
 
   /// Registers a node and the root supervisor of the node's actors.
   void add(node_ptr node, const caf::actor& root);
+  /// Returns a thread-safe function that stops the nodes, and makes wait() return start_again_code.
+  std::function<void()> restart_trigger() const {
+    return [requested = restart_requested_] { requested->notify(); };
+  }
   /// Blocks until all nodes have exited. If the callback `is_starting` is set, calls the callback
   /// every 10 ms until the callback returns false. Returns the process exit code: 0 after a
   /// graceful shutdown, otherwise 1.
@@ -57,7 +61,9 @@ class shutdown_coordinator {
   /// process immediately.
   timer second_signal_timer_;
   std::vector<std::shared_ptr<watched_node>> nodes_;
+  std::shared_ptr<wakeup> restart_requested_ = std::make_shared<wakeup>();
   bool launched_;
+  bool restarting_ = false;
   bool signalled_ = false;
   bool stopping_ = false;
   bool killing_ = false;

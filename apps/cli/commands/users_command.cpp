@@ -1,4 +1,4 @@
-// The `users` subcommand, which edits a users file and contacts no node.
+// The `users` subcommand, which edits the text of the users, wherever that text is stored.
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/config/toml_file.hpp"
@@ -9,11 +9,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstring>
+#include <chrono>
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/file.h>
-#include <sys/stat.h>
+#include <thread>
 #include <unistd.h>
 
 namespace understudy {
@@ -40,10 +40,18 @@ result<std::string> change_users(user_table& users, const users_options& options
                                       options.prefixes}
                                : *existing;
   if (action != "add") users.remove(name);
-  if (action == "remove") return "removed the user " + name;
+  if (action == "remove") {
+    users.revoke_certificates(
+        name, std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1});
+    return "removed the user " + name;
+  }
   auto& hashes = entry.secret_hashes;
   std::string report = "removed the older secret of " + name;
-  if (action == "retire") {
+  if (action == "set") {
+    entry.role = parse_user_role(options.role).value_or(user_role::none);
+    entry.prefixes = options.prefixes;
+    report = "changed the rights of " + name;
+  } else if (action == "retire") {
     if (hashes.size() < 2)
       return failure{errc::invalid_input, name + " has no older secret; run `users rotate` first"};
     hashes.erase(hashes.begin());
@@ -56,46 +64,59 @@ result<std::string> change_users(user_table& users, const users_options& options
   return report;
 }
 
+/// Returns the mistake in the command line, or an empty string.
+std::string usage_problem(const users_options& options) {
+  const auto& action = options.action;
+  const bool takes_role = action == "add" || action == "set";
+  if (options.name.empty() != (action == "list" || action == "export"))
+    return "usage: users list|export, or users add|set|remove|rotate|retire NAME";
+  if (takes_role && options.role.empty()) return "name the role: --role read|write|operate";
+  if (!takes_role && !(options.role.empty() && options.prefixes.empty()))
+    return "--role and --prefix are valid only with add and set";
+  return {};
+}
+
 }  // namespace
 
-int run_users_command(users_options options,
-                      const std::function<result<cluster_config>()>& load_cluster) {
-  if (options.file.empty()) {
-    auto cluster = load_cluster();
-    if (!cluster) return usage_error(cluster.error().text);
-    if (cluster->users.empty())
-      return usage_error(cluster->file + ": cluster.users: missing; set this key, or pass --file");
-    options.file = cluster->users;
+int run_users_command(const users_options& options, const text_store& store) {
+  if (const auto problem = usage_problem(options); !problem.empty()) return usage_error(problem);
+  for (int attempt = 1;; ++attempt) {
+    const auto text = store.load();
+    auto users = text ? user_table::parse(*text, options.file.empty() ? "the users" : options.file)
+                      : text.error();
+    if (!users)
+      return report_failure(users.error().text, options.file.empty() ? exit_failed : exit_usage);
+    if (options.action == "list") print_users(*users);
+    if (options.action == "export") fmt::print("{}", users->to_toml());
+    if (options.name.empty()) return exit_ok;
+    const bool had_operator = users->has_operator();
+    const auto report = change_users(*users, options);
+    if (!report) return usage_error(report.error().text);
+    if (had_operator && !users->has_operator() && !options.force)
+      return usage_error(
+          options.name +
+          " is the last user with the role operate; add another operator first, or pass --force");
+    const auto saved = store.save(users->to_toml());
+    if (saved) {
+      fmt::print("{}\n", *report);
+      return exit_ok;
+    }
+    if (saved.error().code != errc::overloaded || attempt == 30)
+      return report_failure(saved.error().text);
+    std::this_thread::sleep_for(std::chrono::milliseconds{10 * attempt});
   }
-  const bool adds = options.action == "add";
-  if (options.name.empty() != (options.action == "list"))
-    return usage_error("usage: users list, or users add|remove|rotate|retire NAME");
-  if (adds && options.role.empty()) return usage_error("name the role: --role read|write|operate");
-  if (!adds && !(options.role.empty() && options.prefixes.empty()))
-    return usage_error("--role and --prefix are valid only with add; edit " + options.file +
-                       " to change the rights of a user");
+}
+
+int run_users_command(const users_options& options) {
   const auto path = std::filesystem::weakly_canonical(std::filesystem::absolute(options.file));
   // The lock keeps concurrent commands from losing each other's changes. Some network file systems
   // cannot lock a directory, and the command then proceeds without the lock.
   const owned_socket directory{::open(path.parent_path().c_str(), O_RDONLY | O_CLOEXEC)};
   (void)::flock(directory.get(), LOCK_EX);
-  const auto text =
-      adds && !std::filesystem::exists(path) ? std::string{} : load_text(options.file);
-  auto users = text ? user_table::parse(*text, options.file) : text.error();
-  if (!users) return usage_error(users.error().text);
-  if (options.action == "list") {
-    print_users(*users);
-    return exit_ok;
-  }
-  const auto report = change_users(*users, options);
-  if (!report) return usage_error(options.file + ": " + report.error().text);
-  if (const auto written = write_atomically(path, users->to_toml()); !written)
-    return report_failure(written.error().text);
-  const auto operates = [](const auto& each) { return each.second.role == user_role::operate; };
-  if (options.action == "remove" && std::ranges::none_of(users->users(), operates))
-    fmt::print(stderr, "warning: no user has the role operate; add one with `users add`\n");
-  fmt::print("{}\n", *report);
-  return exit_ok;
+  const bool is_new = options.action == "add" && !std::filesystem::exists(path);
+  return run_users_command(options,
+                           {[&] { return is_new ? std::string{} : load_text(options.file); },
+                            [&](const std::string& text) { return write_atomically(path, text); }});
 }
 
 }  // namespace understudy

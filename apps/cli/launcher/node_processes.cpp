@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include <filesystem>
+#include <utility>
 
 namespace understudy {
 
@@ -52,9 +53,8 @@ result<process_settings> further_process(const process_settings& first, unsigned
   const auto suffix = "-" + std::to_string(index);
   process_settings further{first.name + suffix, first.join};
   auto& join = further.join;
-  join.file.clear();
+  join.settings_file = std::exchange(join.file, {});
   join.cluster = own->cluster;
-  join.users = own->users;
   auto& keys = join.node_keys = own->keys;
   if (const auto shifted = shift_ports(*node, index, keys); !shifted) return shifted.error();
   keys["data"] = sibling_directory(node->data, suffix);

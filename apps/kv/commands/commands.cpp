@@ -198,6 +198,13 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
   }
 }
 
+/// Returns the name of the command in `request` if the command is destructive, and otherwise "".
+std::string_view destructive_name(Command::Reader request) {
+  const auto arguments = request.getArguments();
+  const auto* spec = arguments.size() > 0 ? find_command(as_text(arguments[0])) : nullptr;
+  return spec != nullptr && is_destructive(*spec) ? spec->name : std::string_view{};
+}
+
 }  // namespace
 
 int command::last_key_index(std::span<const std::string_view> arguments) const {
@@ -260,6 +267,7 @@ understudy::service make_service() {
       });
   service.declare_keys<Command>(
       [](Command::Reader request) { return key_set_of(argument_views(request.getArguments())); });
+  service.audit<Command>(destructive_name);
   service.paginate<Command>([](Command::Reader request, std::uint32_t partitions) {
     return make_key_paginator(request, partitions, next_random_seed() * 0x9e3779b97f4a7c15u);
   });
@@ -273,6 +281,11 @@ understudy::service make_service() {
     for (auto each : request.getCommands())
       touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;
+  });
+  service.audit<Transaction>([](Transaction::Reader request) {
+    for (auto each : request.getCommands())
+      if (const auto name = destructive_name(each); !name.empty()) return name;
+    return std::string_view{};
   });
   service
       .on<Keyspace, Reply>([](understudy::records<Value>& records, Keyspace::Reader,

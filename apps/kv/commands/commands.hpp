@@ -77,6 +77,11 @@ std::span<const command> commands();
 /// Returns the command called `name`, ignoring case, or null if the command is unknown.
 const command* find_command(std::string_view name);
 
+/// Returns true if the command deletes all keys, and therefore gets an audit line.
+inline bool is_destructive(const command& spec) {
+  return spec.first_key == 0 && spec.name.starts_with("flush");
+}
+
 std::string wrong_arity_text(std::string_view command_name);
 std::string unknown_command_text(std::span<const std::string_view> arguments);
 

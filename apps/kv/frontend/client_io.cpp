@@ -68,7 +68,7 @@ void client_io::start(std::vector<understudy::owned_socket> listeners) {
 }
 
 void client_io::refresh_users() {
-  if (node_.users) server_.users = node_.users->current();
+  server_.users = node_.current_users();
 }
 
 // -- Accepting and reading

@@ -72,9 +72,9 @@ redis_broker::redis_broker(caf::actor_config& config, understudy::node_ptr node,
   server_.report_refusal = [this](const command* spec, understudy::request_result result) {
     meter_.record(spec, result);
   };
-  server_.audit = [this](const session& client, const std::string& action) {
-    local_node()->ports.log->write(understudy::severity::event,
-                                   understudy::audit_event(client.login, client.peer, action));
+  server_.audit = [this](const session& client, std::string action) {
+    return std::make_unique<understudy::audit_record>(*local_node(), client.login.user, client.peer,
+                                                      std::move(action));
   };
 }
 

@@ -1,5 +1,6 @@
 #pragma once
-/// The configuration of a cluster, read from one TOML file that is identical on every node.
+/// The configuration of a cluster, read from a TOML file. The shared tables only seed a new
+/// cluster. Afterwards, a node takes them from the cluster.
 ///
 /// The parser is strict: an unknown key or an invalid value is an error. Each error is one line of
 /// the form `file:line: key: problem`. docs/reference/configuration.md lists all keys.
@@ -81,6 +82,8 @@ struct node_config {
   /// True if the node enters the cluster as a witness, which votes but stores no records. Set by
   /// the services' key `witnesses`, or by `run --join --witness`.
   bool is_witness = false;
+  /// The file to which the node appends its audit lines. Empty selects the standard output.
+  std::string audit_file = {};
 };
 
 /// How clients reach a service after a node fails (the key `failover`).
@@ -178,8 +181,8 @@ struct cluster_config {
   /// The timing profile: "fast", "local", "lan" or "wan".
   std::string profile = "local";
   bool insecure = false;  ///< If true, nodes may listen on non-loopback addresses without TLS.
-  /// The path of the users file, or empty if clients do not log in. A relative path starts at the
-  /// working directory.
+  /// The path of the file with the users of a new cluster, or empty if clients need not log in. A
+  /// relative path starts at the working directory.
   std::string users = {};
   /// The role of clients that have not logged in: "none", "read", "write" or "operate". Empty if
   /// the key is not set.
@@ -204,13 +207,17 @@ struct cluster_config {
   std::vector<std::string> http_hosts = {};
   /// The settings for moving replicas between nodes.
   move_config moves = {};
-  /// The file's settings without the `[[node]]` tables, as TOML text. Joining nodes receive them.
+  /// All settings above apart from the nodes, as TOML text.
   std::string shared_settings = {};
-  /// True if the local node has received this configuration from the cluster that it has joined.
+  /// The shared settings in the local node's own file, which may differ from `shared_settings`.
+  /// Empty if the node has no file.
+  std::string file_settings = {};
+  /// The users in the file `users`, as TOML text. Empty if the file has not been read.
+  std::string file_users = {};
+  /// True if `shared_settings` come from a cluster view that the local node has stored.
+  bool has_stored_settings = false;
+  /// True if the other nodes come from the cluster view instead of a file.
   bool is_received = false;
-  /// True if the local node has no users file, and checks logins against the users that the other
-  /// nodes have published.
-  bool uses_published_users = false;
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
 

@@ -218,6 +218,21 @@ class service {
     };
     return *this;
   }
+  /// Marks destructive requests of type `Request`, for which the node writes an audit line if they
+  /// arrive over HTTP.
+  /// @param action_of a function `action_of(Request::Reader)` that returns a word for the line,
+  /// such
+  ///   as "purge", or an empty string if this request is harmless.
+  /// @throws std::logic_error unless the most recently registered handler is for `Request`.
+  template <class Request, class ActionOf>
+  service& audit(ActionOf action_of) {
+    if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
+      throw std::logic_error{"audit() must follow on() for the same request type"};
+    requests_.back().audited_action = [action_of](capnp::AnyPointer::Reader request) {
+      return std::string{action_of(request.getAs<Request>())};
+    };
+    return *this;
+  }
   /// Sets the function that extracts the partition key from a record key. Records with the same
   /// partition key are stored in the same partition. By default the whole key is the partition key.
   service& partition_by(partition_key_function partition_key) {
@@ -316,6 +331,8 @@ class service {
     /// The name of the request type in log messages, such as "Add of counter". The string is valid
     /// until the process exits.
     const char* label = "";
+    /// See service::audit(). May be null.
+    std::function<std::string(capnp::AnyPointer::Reader)> audited_action = {};
   };
   /// A task that was registered with service::every().
   struct periodic_task {

@@ -17,6 +17,7 @@
 #include <thread>
 #include <unistd.h>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 
@@ -31,6 +32,7 @@ struct queued_line {
   /// The number of log lines that this entry represents. A drop notice represents all dropped
   /// lines.
   std::uint64_t line_count = 1;
+  std::function<void()> on_lost = {};
 };
 
 struct line_queue {
@@ -69,6 +71,7 @@ struct line_output::state {
   std::mutex mutex;
   std::condition_variable drained;
   std::array<line_queue, 2> queues{{{STDOUT_FILENO}, {STDERR_FILENO}}};
+  owned_socket out_file;
   std::uint64_t last_sequence = 0;
   bool stopping = false;
 
@@ -102,9 +105,11 @@ std::shared_ptr<line_output> line_output::shared(const drop_notice_function& mak
   return found;
 }
 
-line_output::line_output(drop_notice_function make_drop_notice)
+line_output::line_output(drop_notice_function make_drop_notice, int out_descriptor)
     : state_(std::make_shared<state>()) {
   state_->make_drop_notice = std::move(make_drop_notice);
+  state_->out_file = owned_socket{out_descriptor};
+  if (state_->out_file) state_->queues[0].descriptor = out_descriptor;
   std::thread{[self = state_] { self->run(); }}.detach();
 }
 
@@ -120,15 +125,17 @@ void line_output::flush() {
   state_->drained.wait_for(lock, flush_timeout, [this] { return state_->empty(); });
 }
 
-void line_output::write(stream to, std::string line) {
-  const std::lock_guard lock{state_->mutex};
+void line_output::write(stream to, std::string line, std::function<void()> on_lost) {
+  std::unique_lock lock{state_->mutex};
   auto& queue = state_->queues.at(static_cast<std::size_t>(to));
-  if (!queue.has_room(line.size())) {
+  if (on_lost ? queue.size + line.size() > 4 * queued_max : !queue.has_room(line.size())) {
     ++queue.dropped;
+    lock.unlock();
+    if (on_lost) on_lost();
     return;
   }
   state_->push_drop_notice(queue);
-  queue.push({++state_->last_sequence, std::move(line)});
+  queue.push({++state_->last_sequence, std::move(line), 1, std::move(on_lost)});
   queue.write_failed = false;
   (void)::eventfd_write(state_->wakeup.get(), 1);
 }
@@ -183,7 +190,13 @@ void line_output::state::write_first(line_queue& from) {
   if (from.written == line.size()) from.pop();
   if (error == 0 || error == EAGAIN || error == EINTR) return;
   from.write_failed = true;  // The reader has closed the pipe, or the disk is full.
-  for (; !from.lines.empty(); from.pop()) from.dropped += from.lines.front().line_count;
+  std::vector<std::function<void()>> lost;
+  for (; !from.lines.empty(); from.pop()) {
+    from.dropped += from.lines.front().line_count;
+    if (auto& on_lost = from.lines.front().on_lost) lost.push_back(std::move(on_lost));
+  }
+  lock.unlock();
+  for (const auto& each : lost) each();
 }
 
 bool is_stderr_writable() {

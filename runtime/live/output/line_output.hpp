@@ -26,14 +26,16 @@ class line_output {
   /// only if this call creates the object.
   static std::shared_ptr<line_output> shared(const drop_notice_function& make_drop_notice);
 
-  explicit line_output(drop_notice_function make_drop_notice);
+  /// If `out_descriptor` is not -1, the object takes ownership, and writes the stream `out` there.
+  explicit line_output(drop_notice_function make_drop_notice, int out_descriptor = -1);
   /// Calls flush() and stops the writer thread.
   ~line_output();
   line_output(const line_output&) = delete;
   line_output& operator=(const line_output&) = delete;
 
-  /// Queues `line`, which must end with a newline. Never blocks.
-  void write(stream to, std::string line);
+  /// Queues `line`, which must end with a newline. Never blocks. A line with `on_lost` may use a
+  /// reserve of 3 MiB. If such a line is dropped nevertheless, any thread calls `on_lost`.
+  void write(stream to, std::string line, std::function<void()> on_lost = {});
   /// Waits up to one second until all queued lines are written. The shared instance is flushed
   /// automatically at process exit.
   void flush();

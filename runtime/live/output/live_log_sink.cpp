@@ -1,16 +1,24 @@
 #include "runtime/live/output/live_log_sink.hpp"
 
 #include "runtime/live/output/line_output.hpp"
+#include "runtime/posix/posix_error.hpp"
 #include "runtime/printable.hpp"
 
 #include <fmt/chrono.h>
 
 #include <chrono>
 #include <ctime>
+#include <fcntl.h>
 
 namespace understudy {
 
 namespace {
+
+std::string without_audit_prefix(std::string text, std::size_t from = 0) {
+  for (auto at = text.find(audit_prefix, from); at != text.npos; at = text.find(audit_prefix, at))
+    text.replace(at + audit_prefix.size() - 1, 1, "\\u003a");
+  return text;
+}
 
 // Returns `text` as a quoted JSON string. Control characters and non-ASCII bytes are escaped, so
 // that data from a peer can neither forge a log line nor produce invalid UTF-8.
@@ -74,7 +82,7 @@ std::string timestamped_line(const log_style& style, severity level, std::string
   const auto now = std::chrono::system_clock::now();
   const auto ms = std::chrono::duration_cast<milliseconds>(now.time_since_epoch()).count() % 1000;
   const auto local = fmt::localtime(std::chrono::system_clock::to_time_t(now));
-  const auto text = format_log_line(style, level, summary, fields);
+  const auto text = without_audit_prefix(format_log_line(style, level, summary, fields));
   if (style.json) {
     const auto utc_offset = local.tm_gmtoff / 60;
     return fmt::format("{{\"time\":\"{:%Y-%m-%dT%H:%M:%S}.{:03}{}{:02}:{:02}\",{}}}\n", local, ms,
@@ -88,18 +96,54 @@ std::string timestamped_line(const log_style& style, severity level, std::string
 
 }  // namespace
 
-live_log_sink::live_log_sink(log_style style)
+live_log_sink::live_log_sink(log_style style, const std::string& audit_file,
+                             std::shared_ptr<metrics> registry)
     : style_(std::move(style)),
       output_(line_output::shared([line_style = style_](std::uint64_t count) {
         return timestamped_line(line_style, severity::warning, "log_lines_dropped",
                                 {{"lines", count}});
-      })) {}
+      })),
+      registry_(std::move(registry)) {
+  if (registry_)
+    lost_audit_lines_ = registry_->make_counter("understudy_audit_lines_lost_total",
+                                                "Audit lines that could not be written");
+  if (!audit_file.empty()) open_audit_file(audit_file);
+}
+
+void live_log_sink::open_audit_file(const std::string& path) {
+  const int file =
+      ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
+  if (file < 0)
+    return write(severity::warning, "audit_file_unusable",
+                 {{"reason", posix_failure("open", path, errno).text +
+                                 "; the audit lines go to the standard output"}});
+  // The notice starts a new line, because a failed write may have left a part of a line.
+  audit_output_ = std::make_shared<line_output>(
+      [](std::uint64_t count) { return fmt::format("\n{} lines were lost\n", count); }, file);
+}
+
+void live_log_sink::write_audit_line(std::string_view text) {
+  auto line = without_audit_prefix(printable(text), 1);
+  // The registry owns the counter. The line must not keep its own output alive.
+  auto on_lost = [style = style_, output = std::weak_ptr{output_}, registry = registry_,
+                  counter = lost_audit_lines_, rest = line.substr(audit_prefix.size())]() mutable {
+    counter.add();
+    if (const auto errors = output.lock())
+      errors->write(
+          line_output::stream::err,
+          timestamped_line(style, severity::warning, "audit_line_lost", {{"line", rest}}));
+  };
+  audit_output_->write(line_output::stream::out, line + '\n', std::move(on_lost));
+}
 
 void live_log_sink::write(severity level, std::string_view summary,
                           std::initializer_list<log_field> fields) {
   if (level < style_.min_severity) return;
   if (level == severity::event) {
-    output_->write(line_output::stream::out, printable(summary) + '\n');
+    if (fields.size() == 1 && fields.begin()->name == "event" && fields.begin()->value == "audit")
+      write_audit_line(summary);
+    else
+      output_->write(line_output::stream::out, without_audit_prefix(printable(summary)) + '\n');
     if (!style_.json) return;
   }
   output_->write(line_output::stream::err, timestamped_line(style_, level, summary, fields));

@@ -86,16 +86,35 @@ result<client_credentials> client_credentials::from_environment(const cluster_co
   return credentials;
 }
 
+client_credentials client_credentials::with_check(server_check check) const {
+  auto copy = *this;
+  copy.check_ = std::move(check);
+  return copy;
+}
+
+client_credentials client_credentials::without_secret() const {
+  auto copy = *this;
+  copy.authorization_.clear();
+  return copy;
+}
+
 kj::Promise<kj::Own<kj::AsyncIoStream>> client_credentials::secure(
     kj::Own<kj::AsyncIoStream> stream, std::string server_name) const {
   if (!tls_) return stream;
   std::string hello;
   auto channel = std::make_unique<tls_channel>(tls_, std::move(server_name), hello);
+  const auto* server = channel.get();
   auto secured = kj::heap<tls_stream>(kj::mv(stream), std::move(channel), "", std::move(hello));
   auto finished = secured->finish_handshake();
-  return finished.then([opened = kj::mv(secured)]() mutable -> kj::Own<kj::AsyncIoStream> {
-    return kj::mv(opened);
-  });
+  return finished.then(
+      [opened = kj::mv(secured), server, check = check_]() mutable -> kj::Own<kj::AsyncIoStream> {
+        const auto reason =
+            check ? check(server->peer_key_hash(), has_pinned_key(server->peer_names())) : "";
+        if (!reason.empty())
+          kj::throwFatalException({kj::Exception::Type::FAILED, __FILE__, __LINE__,
+                                   kj::str((std::string{tls_exception_prefix} + reason).c_str())});
+        return kj::mv(opened);
+      });
 }
 
 }  // namespace understudy

@@ -9,6 +9,7 @@
 
 #include <kj/memory.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -48,7 +49,17 @@ class client_credentials {
   /// Returns the value for the Authorization header, or an empty string if there is no secret.
   const std::string& authorization() const { return authorization_; }
 
+  /// Returns a reason to distrust the server with the key `key_hash`, or an empty string.
+  /// `is_from_cluster` is true if the cluster's own authority has issued the certificate.
+  using server_check =
+      std::function<std::string(const std::string& key_hash, bool is_from_cluster)>;
+  /// Returns a copy whose secure() fails for a server that `check` distrusts.
+  client_credentials with_check(server_check check) const;
+  /// Returns a copy that sends no secret.
+  client_credentials without_secret() const;
+
  private:
+  server_check check_;
   std::shared_ptr<const tls_credentials> tls_;
   std::string authorization_;
 };

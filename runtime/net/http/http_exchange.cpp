@@ -111,6 +111,7 @@ struct http_reply::state {
 
   std::shared_ptr<http_mailbox> mailbox;
   std::shared_ptr<http_exchange> exchange;
+  std::function<void(int)> on_send;
 };
 
 http_reply::http_reply(std::shared_ptr<http_mailbox> mailbox,
@@ -120,7 +121,12 @@ http_reply::http_reply(std::shared_ptr<http_mailbox> mailbox,
   state_->exchange = std::move(exchange);
 }
 
+void http_reply::on_send(std::function<void(int)> callback) const {
+  state_->on_send = std::move(callback);
+}
+
 void http_reply::send(http_response response) const {
+  if (state_->on_send) state_->on_send(response.status);
   state_->advance(state::phase::waiting, state::phase::responded,
                   [&] { state_->exchange->response = std::move(response); });
 }

@@ -1,6 +1,6 @@
 #include "runtime/net/http/http_server.hpp"
 
-#include "runtime/cluster/user_directory.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_exchange.hpp"
@@ -36,7 +36,18 @@ struct http_settings {
   std::atomic<bool> stopping{false};
   node_ptr node;  ///< May be null.
 
-  const user_directory* users() const { return node ? node->users.get() : nullptr; }
+  const user_directory* users() const {
+    return node && node->current_users() ? node->users.get() : nullptr;
+  }
+  /// Returns the reason for rejecting a request that another web site may have sent, or "".
+  std::string check_site(const http_request& request) const {
+    if (auto reason = check_origin(request.headers); !reason.empty()) return reason;
+    if (uses_tls() || is_open_to_all(request) || check_host(request.headers, names).empty())
+      return {};
+    return check_host(request.headers, node && node->settings
+                                           ? node->settings->current()->parsed.http_hosts
+                                           : names);
+  }
   bool uses_tls() const { return node && node->certificates; }
   /// Returns the bound on the request bodies that are being read or wait for a response.
   std::size_t body_bytes_max() const {
@@ -394,12 +405,6 @@ class http_connection_table {
   std::array<std::size_t, 6> bytes_{};       ///< By phase.
 };
 
-/// Returns true for the paths that are served under any host name. These paths reveal nothing that
-/// a foreign web page could use.
-bool is_probe(const std::string& path) {
-  return path == "/healthz" || path == "/readyz" || path == "/metrics";
-}
-
 /// Returns true if the header `name` is a comma-separated list that contains `token`.
 bool has_header_token(const http_headers& headers, std::string_view name, std::string_view token) {
   const auto header = headers.find(name);
@@ -457,12 +462,14 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
     request.client = *client;
     return std::nullopt;
   }
+  if (table->is_pending())
+    return http_failure(503, "rejected", "stopping", std::string{users_pending_text});
   users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
                request.peer);
   auto response = http_error(
       401, rights != nullptr ? "log in with a user's secret or certificate; for the command line, "
                                "set UNDERSTUDY_SECRET_FILE"
-                             : "the user or the secret is unknown; check this node's users file");
+                             : "the user or the secret is unknown; check `users list`");
   response.headers = login_challenge();
   return response;
 }
@@ -603,10 +610,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   void call_handler() {
     auto request = std::move(request_);
     const http_reply reply{settings_.mailbox, exchange_};
-    auto reason = check_origin(request.headers);
-    if (reason.empty() && !settings_.uses_tls())
-      reason = check_host(request.headers, settings_.names);
-    if (!reason.empty() && !is_probe(request.path)) return reply.send(http_error(403, reason));
+    if (const auto reason = settings_.check_site(request); !reason.empty())
+      return reply.send(http_error(403, reason));
     if (is_body_discarded_)
       return reply.send(
           overloaded_response("the request bodies at this node have reached their limit of " +

@@ -31,8 +31,8 @@
 /// To block requests that another web site sends through an operator's browser, the server responds
 /// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
 /// the second, the Host header is not one of this server's names (DNS rebinding). IP addresses and
-/// names without a dot always count as this server's names. /healthz, /readyz and /metrics are
-/// served under any name, because load balancers and monitors use their own names. With TLS, the
+/// names without a dot always count as this server's names. A GET of /healthz or /readyz is
+/// served under any name, because load balancers use their own names. With TLS, the
 /// second case does not apply, because the client checks the name against the certificate.
 
 #include <understudy/config.hpp>
@@ -78,6 +78,10 @@ class http_reply {
   /// sending side, while the request waits. Call in the handler, and set a fallback. The
   /// function must not block, and must not own a copy of this reply.
   void on_disconnect(std::function<void()> callback) const;
+  /// Sets a function that receives the status of each send(), even if the client is gone. Call
+  /// in the handler. The function is destroyed with the last copy of this reply.
+  void on_send(std::function<void(int status)> callback) const;
+
   /// Returns true if the server has noticed that the client is gone, or has sent the fallback.
   bool is_abandoned() const;
 

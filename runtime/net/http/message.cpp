@@ -56,7 +56,8 @@ http_response http_status(int status, const char* word, const std::string& warni
 }
 
 bool is_open_to_all(const http_request& request) {
-  return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz");
+  return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz" ||
+                                     request.path == "/api/v1/node-keys");
 }
 
 bool is_service_request(const http_request& request) {

@@ -53,7 +53,7 @@ http_response http_failure(int status, const char* outcome, const std::string& r
 /// Returns a response with the body {"status":"WORD"}, and with `warning` unless that is empty.
 http_response http_status(int status, const char* word, const std::string& warning = {});
 
-/// Returns true for the health probes, which are the only requests that never need a login.
+/// Returns true for the health probes and the list of node keys, which never need a login.
 bool is_open_to_all(const http_request& request);
 /// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests come from
 /// the application's clients, and are authorized by their keys.

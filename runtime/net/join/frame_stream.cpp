@@ -118,6 +118,10 @@ bool is_cancelled(int cancel, std::chrono::milliseconds timeout) {
   return ::poll(&watched, 1, static_cast<int>(timeout.count())) > 0;
 }
 
+bool is_accepted_by(const cluster_view& view, const tls_channel& tls) {
+  return view.accepts_key(tls.peer_key_hash(), has_pinned_key(tls.peer_names()));
+}
+
 bool is_node_of_cluster(const tls_channel& tls, const std::string& cluster) {
   const auto suffix = node_certificate_name(cluster, "");
   return std::ranges::any_of(tls.peer_names(),

@@ -3,6 +3,7 @@
 /// links. All functions block, and fail at the stream's deadline or when the stream is cancelled.
 
 #include "messages/wire.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/net/tls/tls_channel.hpp"
 #include "runtime/posix/socket.hpp"
 
@@ -51,5 +52,8 @@ bool is_cancelled(int cancel, std::chrono::milliseconds timeout = {});
 
 /// Returns true if the peer's certificate has a name of the form NODE.node.CLUSTER.
 bool is_node_of_cluster(const tls_channel& tls, const std::string& cluster);
+
+/// Returns true if `view` accepts the key of the peer's certificate (cluster_view::accepts_key()).
+bool is_accepted_by(const cluster_view& view, const tls_channel& tls);
 
 }  // namespace understudy

@@ -30,6 +30,7 @@ frame make_join_request(const join_request& request, std::optional<std::uint64_t
         body.setCluster(request.cluster);
         body.setIsPreview(!probe_nonce);
         body.setProbeNonce(probe_nonce.value_or(0));
+        body.setIsMember(request.known != nullptr);
         auto join = body.initJoin();
         write_node(request.node, request.priority, join.initNode());
         join.setReplaces(request.replaces);
@@ -48,6 +49,8 @@ status secure_join(frame_stream& stream, const join_request& request) {
   if (stream.tls()->peer_sent_cleartext())
     return failure{errc::invalid_config,
                    "the cluster does not use TLS; join without a token and without --tls"};
+  if (secured && request.known && !is_accepted_by(*request.known, *stream.tls()))
+    return failure{errc::invalid_config, "the peer's key is not the key of a node of the cluster"};
   if (request.token_secret.empty() || (!secured && secured.error().code == errc::unreachable))
     return secured;
   if (secured && is_node_of_cluster(*stream.tls(), request.cluster)) return done{};
@@ -59,7 +62,8 @@ status secure_join(frame_stream& stream, const join_request& request) {
 result<joined_cluster> read_join_reply(const frame& f) {
   if (read_rejection(f))
     return failure{errc::invalid_config,
-                   "the cluster uses TLS; pass a token from `nodes token` with --token-file, or "
+                   "the cluster uses TLS; pass a token from `nodes token` with --token-file or "
+                   "UNDERSTUDY_JOIN_TOKEN, or "
                    "the node's certificate with --tls"};
   const failure malformed{errc::invalid_config,
                           "the reply is malformed; run the same version on all nodes"};
@@ -178,8 +182,9 @@ status store_membership(live_disk& storage, const std::string& name,
   return stored ? store_view(storage, cluster.view) : stored;
 }
 
-cluster_view refresh_view(live_disk& storage, cluster_view stored, const join_request& request,
+cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,
                           std::vector<endpoint> seeds) {
+  request.known = std::make_shared<const cluster_view>(stored);
   for (const auto& each : stored.nodes)
     if (const auto address = parse_endpoint(each.address); address && each.id != request.node.id)
       seeds.push_back(*address);
@@ -197,6 +202,19 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, const join_re
   return stored;
 }
 
+std::optional<cluster_view> find_view(join_request request, const std::vector<endpoint>& seeds) {
+  request.known = std::make_shared<const cluster_view>();
+  const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
+  for (const auto& seed : seeds) {
+    if (std::chrono::steady_clock::now() >= deadline) break;
+    auto found = preview_join(seed, request, start_one_second_timer().get());
+    const auto* own = found ? found->view.find(request.node.id) : nullptr;
+    // With another address, the seed may belong to another cluster of the same name.
+    if (own != nullptr && own->address == request.node.address) return std::move(found->view);
+  }
+  return std::nullopt;
+}
+
 status find_grown_cluster(const cluster_config& config, const node_config& node, int cancel) {
   if (const auto existing = live_disk::open_read_only(node.data);
       existing && (!load_cluster_id(**existing).is_none() || load_view(**existing)))
@@ -207,6 +225,7 @@ status find_grown_cluster(const cluster_config& config, const node_config& node,
     if (!opened) return opened.error();
     request.credentials = (*opened)->current();
   }
+  request.known = std::make_shared<const cluster_view>();
   const auto member = await_member(config.name, node, request.credentials, cancel);
   if (!member) return done{};
   const auto address = parse_endpoint(member->address);

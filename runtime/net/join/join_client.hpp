@@ -28,6 +28,9 @@ struct join_request {
   std::string token_secret = {};         ///< Empty unless the node joins with a token.
   std::string signing_request = {};      ///< Required with a token.
   std::vector<std::string> hosts = {};   ///< The hosts for the certificate.
+  /// Set if the node is a member that starts again: the node's stored view, or an empty view. A
+  /// seed whose key this view does not accept is not believed.
+  view_ptr known = {};
 };
 
 /// The reply of the cluster.
@@ -48,11 +51,15 @@ result<joined_cluster> commit_join(const endpoint& seed, const join_request& req
 /// starts like a node that has lost its replicas.
 status store_membership(live_disk& storage, const std::string& name, const joined_cluster& cluster);
 
-/// Fetches the current view for a node that has joined earlier, so that the node starts with the
-/// current settings and users. Asks `seeds` and then the nodes of `stored`, for about 3 s at most.
+/// Fetches the current view for a member, so that the node starts with the current settings and
+/// users. Asks `seeds` and then the nodes of `stored`, for about 3 s at most.
 /// @returns the newer view, which is then in `storage`, or else `stored`.
-cluster_view refresh_view(live_disk& storage, cluster_view stored, const join_request& request,
+cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,
                           std::vector<endpoint> seeds);
+
+/// Like refresh_view(), for a node of a configuration file that has no stored view. Stores nothing.
+/// @returns a committed view that lists the node with its address, or nullopt.
+std::optional<cluster_view> find_view(join_request request, const std::vector<endpoint>& seeds);
 
 /// Keeps the only node of a configuration file from founding a second cluster after the loss of its
 /// disk. If the data directory is new, listens for 2 s for a node that has joined in the meantime,

@@ -3,10 +3,13 @@
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/join_token.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/links/link_hello.hpp"
+#include "runtime/net/tls/certificate_authority.hpp"
+#include "runtime/node/audit.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
@@ -21,7 +24,7 @@ constexpr int concurrent_joins_max = 8;
 /// The facts about the connection of a request.
 struct join_origin {
   std::string address;
-  bool may_use_cleartext = false;
+  bool is_loopback = false;
   std::vector<std::string> certificate_names = {};
   std::string key_hash = {};
 };
@@ -52,23 +55,40 @@ result<granted_join> call_controller(
   return finished.get();
 }
 
+/// Checks a request without TLS, which proves nothing but its origin.
+status check_cleartext_join(const node_context& self, const join_origin& origin, bool is_member) {
+  const auto settings = self.settings->current();
+  if (settings->parsed.insecure) return done{};
+  const auto users = self.current_users();
+  // Every local process could otherwise join, and read the data without a login.
+  const bool is_open = !users || !users->restricts_anonymous();
+  if (origin.is_loopback && (is_open || is_member)) return done{};
+  return refuse_join(std::string{origin.is_loopback
+                                     ? "a cluster with users admits no node without TLS"
+                                     : "without TLS, a node can join only over loopback"} +
+                     "; set tls in each [[node]] and join with a token, or set insecure = true in "
+                     "[cluster] on a network that you trust");
+}
+
 status authenticate_join(const node_context& self, const cluster_view& view,
-                         message::ClusterCommand::Join::Reader join, const join_origin& origin) {
+                         message::JoinRequest::Reader request, const join_origin& origin) {
+  const auto join = request.getJoin();
   const std::string name = join.getNode().getName();
-  if (!self.certificates) {
-    if (origin.may_use_cleartext) return done{};
-    return refuse_join(
-        "without TLS, a node can join only over loopback; set tls in each [[node]] and join with a "
-        "token, or set insecure = true in [cluster] on a network that you trust");
-  }
+  if (!self.certificates)
+    return check_cleartext_join(
+        self, origin,
+        request.getIsPreview() && request.getIsMember() && view.find(node_id_of(name)) != nullptr);
   if (join.getSigningRequest().size() > 0) {
-    const auto token =
-        find_join_token(view, text_of(join.getTokenSecret()), name, self.cluster_time_ms());
+    const auto key_hash = requested_key_hash(join.getSigningRequest());
+    const auto token = key_hash ? find_join_token(view, text_of(join.getTokenSecret()), name,
+                                                  *key_hash, self.cluster_time_ms())
+                                : refuse_join(key_hash.error().text);
     return token ? status{done{}} : token.error();
   }
+  if (!view.accepts_key(origin.key_hash, false)) return refuse_join(revoked_key_text(name));
   if (has_pinned_key(origin.certificate_names))
     return refuse_join(
-        "a certificate that the cluster has issued admits a node only once; join with a token "
+        "a certificate from the cluster's own authority admits no new node; join with a token "
         "from `nodes token`");
   // Any other name that the new node proposes could belong to any client of the same authority.
   const auto* known = view.find(node_id_of(name));
@@ -83,7 +103,8 @@ status authenticate_join(const node_context& self, const cluster_view& view,
 /// Returns true if `origin` has the key with which the node `name` has joined.
 bool has_member_key(const cluster_view& view, const std::string& name, const join_origin& origin) {
   const auto* known = view.find(node_id_of(name));
-  return known != nullptr && !known->key_hash.empty() && known->key_hash == origin.key_hash;
+  return known != nullptr && !known->key_hash.empty() && known->key_hash == origin.key_hash &&
+         view.accepts_key(origin.key_hash, true);
 }
 
 /// Checks that the process which has sent `request` listens at the address in `request`.
@@ -114,27 +135,37 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
     return refuse_join("this is cluster " + self.cluster + ", not " + expected +
                        "; correct the cluster's name or the address after --join");
   const auto local = self.view();
-  if (!self.registry->find(view_agent_key()))
+  if (!self.settings || !self.registry->find(view_agent_key()))
     return failure{errc::unreachable, "node " + self.name +
                                           " is starting, or runs a program with a fixed set of "
                                           "nodes; repeat the command, or edit the [[node]] tables"};
   if (request.getIsPreview() && has_member_key(*local, join.getNode().getName(), origin))
     return granted_join{*local};
-  const auto known = authenticate_join(self, *local, join, origin);
+  const auto known = authenticate_join(self, *local, request, origin);
   if (known && request.getIsPreview() && committed_version_of(*local) != 0)
     return granted_join{*local};
+  if (known && request.getIsMember())
+    return failure{errc::unreachable, "node " + self.name + " has no cluster view yet"};
   // A new token may be missing in this node's view.
   if (!known && !join.hasTokenSecret()) return known.error();
   // Ask first, so that a cluster without a controller is not left with a join of unknown outcome.
   auto current = call_controller(
       self, [](auto command) { command.setDescribe(); }, cancel);
   if (!current) return current;
-  if (const auto valid = authenticate_join(self, current->view, join, origin); !valid)
+  if (const auto valid = authenticate_join(self, current->view, request, origin); !valid)
     return valid.error();
   if (request.getIsPreview()) return current;
   if (const auto reached = dial_back(self, request, cancel); !reached) return reached.error();
   return call_controller(
-      self, [&](message::ClusterCommand::Builder command) { command.setJoin(join); }, cancel);
+      self,
+      [&](message::ClusterCommand::Builder command) {
+        command.setJoin(join);
+        const auto keys =
+            origin.key_hash.empty() ? std::vector<std::string>{} : std::vector{origin.key_hash};
+        write_names(keys,
+                    command.getJoin().getNode().initFileKeys(static_cast<unsigned>(keys.size())));
+      },
+      cancel);
 }
 
 frame make_join_reply(const node_context& self, const result<granted_join>& outcome) {
@@ -152,6 +183,19 @@ frame make_join_reply(const node_context& self, const result<granted_join>& outc
       });
 }
 
+/// Writes the audit line of a join. The line names the creator of the node's token, if there is
+/// one.
+void audit_join(const node_context& self, message::ClusterCommand::Join::Reader join,
+                const cluster_view& view, const join_origin& origin) {
+  const auto token = std::ranges::find(view.tokens, hash_secret(text_of(join.getTokenSecret())),
+                                       &join_token::secret_hash);
+  const bool has_token = token != view.tokens.end();
+  audit_record{
+      self, has_token ? token->creator : "", origin.address,
+      "join " + std::string{join.getNode().getName()} + (has_token ? " token:" + token->id() : "")}
+      .finish(audit_record::outcome::ok);
+}
+
 frame answer_join(const node_context& self, const frame& request, const join_origin& origin,
                   int cancel) {
   try {
@@ -162,7 +206,8 @@ frame answer_join(const node_context& self, const frame& request, const join_ori
       self.ports.log->write(severity::event, std::string{body.getJoin().getNode().getName()} +
                                                  " has joined from " + origin.address +
                                                  " through " + self.name);
-    if (!outcome)
+    if (outcome && !body.getIsPreview()) audit_join(self, body.getJoin(), (*outcome).view, origin);
+    if (!outcome && !body.getIsMember())
       self.metrics
           ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
           .add();
@@ -177,8 +222,7 @@ frame answer_join(const node_context& self, const frame& request, const join_ori
 void join_server::serve(const link_connection_ptr& connection, const frame& request,
                         const caf::actor& broker) {
   const auto remote = parse_endpoint(connection->remote_address);
-  join_origin origin{connection->remote_address,
-                     is_insecure_ || (remote && (*remote).is_loopback())};
+  join_origin origin{connection->remote_address, remote && (*remote).is_loopback()};
   if (connection->tls) {
     origin.certificate_names = connection->tls->peer_names();
     origin.key_hash = connection->tls->peer_key_hash();

@@ -3,8 +3,8 @@
 ///
 /// The server authenticates the request, dials the new node's address back, and passes the join to
 /// the controller. A request is authentic if it has a valid join token or a certificate for the
-/// node's name. Without TLS, the request must come from loopback, or the cluster must be
-/// `insecure`.
+/// node's name. Without TLS, the cluster must be `insecure`, or else the request must come from
+/// loopback to a cluster without logins.
 ///
 /// Bounds: a request has at most 4 KiB, and at most 8 requests are in progress, each on a thread of
 /// the dialer. Only an authentic request learns the view or makes the server dial an address.
@@ -30,15 +30,13 @@ struct join_answered {
 class join_server {
  public:
   /// `threads` must outlive the server.
-  join_server(node_ptr node, const cluster_config& cluster, dialer& threads)
-      : node_(std::move(node)), is_insecure_(cluster.insecure), threads_(threads) {}
+  join_server(node_ptr node, dialer& threads) : node_(std::move(node)), threads_(threads) {}
 
   /// Handles the JoinRequest `request`, and later posts one join_answered to `broker`.
   void serve(const link_connection_ptr& connection, const frame& request, const caf::actor& broker);
 
  private:
   node_ptr node_;
-  bool is_insecure_;
   dialer& threads_;
   /// The number of requests in progress, which the threads decrease.
   std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);

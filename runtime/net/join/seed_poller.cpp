@@ -17,6 +17,7 @@ constexpr std::size_t peer_addresses_bytes_max = 256u << 10;
 /// Returns true if the peer's certificate identifies a node of the cluster of `self`.
 bool is_trusted_seed(const node_context& self, const tls_channel& tls) {
   const auto view = self.view();
+  if (!is_accepted_by(*view, tls)) return false;
   return is_node_of_cluster(tls, self.cluster) ||
          std::ranges::any_of(view->nodes, [&](const peer& each) {
            return tls.peer_has_name(each.certificate_name);

@@ -48,7 +48,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       node_(setup->node),
       setup_(std::move(setup)),
       directory_(setup_->cluster, node_->id),
-      joins_(std::in_place, node_, setup_->cluster, *setup_->threads),
+      joins_(std::in_place, node_, *setup_->threads),
       seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
       admission_(std::in_place, node_, directory_),
       unauthenticated_(unauthenticated_links_max(*node_)) {

@@ -1,6 +1,7 @@
 #include "runtime/net/links/link_hello.hpp"
 
 #include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <algorithm>
 
@@ -43,6 +44,8 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
     hello.setAddress(to_string(address));
     hello.setViewVersion(committed_version_of(*self.view()));
     hello.setWantsAddresses(wants_addresses);
+    const auto users = self.current_users();
+    hello.setRestrictsClients(users && users->restricts_anonymous());
   });
 }
 
@@ -70,7 +73,8 @@ std::optional<hello> read_hello(const frame& f) {
                  .id = {body.getClusterId()},
                  .address = truncated_text(body.getAddress(), address_length_max),
                  .view_version = body.getViewVersion(),
-                 .wants_addresses = body.getWantsAddresses()};
+                 .wants_addresses = body.getWantsAddresses(),
+                 .restricts_clients = body.getRestrictsClients()};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }

@@ -37,6 +37,7 @@ struct hello {
   std::string address;
   std::uint64_t view_version = 0;  ///< The version of the sender's committed view, or 0.
   bool wants_addresses = false;    ///< True if the sender asks for PeerAddresses instead of a link.
+  bool restricts_clients = false;  ///< True if the sender's anonymous clients lack a right.
 };
 
 /// The result of validating a handshake. An empty `reason` means that the handshake is accepted.

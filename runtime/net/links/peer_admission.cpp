@@ -1,8 +1,10 @@
 #include "runtime/net/links/peer_admission.hpp"
 
 #include "runtime/cluster/join_token.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/former_member.hpp"
 
@@ -39,12 +41,20 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   const auto sender = node_id_of(received.node);
   if (tls != nullptr && has_wrong_key(sender, *tls))
     return {"node '" + received.node +
-            "' does not have the key with which that name has joined; stop a node that was "
-            "replaced, or join again with a token from `nodes token --replace`"};
+            "' has a key that was revoked, or is not the key with which that name has joined; stop "
+            "a node that was "
+            "replaced, or issue a new certificate with `certs node`"};
   const auto* expected = directory_.expected_address(sender, received.address);
   if (const auto own_address = parse_endpoint(received.address);
-      expected == nullptr && own_address && may_be_guest(received))
+      expected == nullptr && own_address && may_be_guest(received) &&
+      (tls == nullptr || is_accepted_by(*node_->view(), *tls)))
     return check_hello(*node_, received, dialed, &*own_address);
+  if (expected == nullptr && may_be_guest(received))
+    if (tls != nullptr && has_pinned_key(tls->peer_names()))
+      return {"node '" + received.node + "' has joined with a token that " + node_->name +
+              " has not heard of; start a node that both know, or copy the file cluster-view from "
+              "a current node to the stopped " +
+              node_->name};
   const auto entry = peers_.find(sender);
   auto* history = entry == peers_.end() ? nullptr : &entry->second;
   const auto host = host_of(remote_address);
@@ -66,7 +76,9 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
 
 bool peer_admission::has_wrong_key(node_id peer, const tls_channel& tls) const {
   const auto* known = directory_.find(peer);
-  if (known == nullptr || !known->is_committed) return false;
+  if (known == nullptr) return false;
+  if (!is_accepted_by(*node_->view(), tls)) return true;
+  if (!known->is_committed) return false;
   const auto& pinned = known->identity.key_hash;
   return (!pinned.empty() || has_pinned_key(tls.peer_names())) && pinned != tls.peer_key_hash();
 }
@@ -110,6 +122,9 @@ void peer_admission::on_link_up(node_id peer, const hello& accepted,
   auto& history = peers_.at(peer);
   history.last_hello = accepted;
   history.linked_host = host_of(remote_address);
+  // A node with an empty disk and an old file must not open the cluster's data to everybody.
+  if (accepted.restricts_clients && accepted.view_version != 0 && node_->settings)
+    node_->users->await_cluster(user_role::none);
   // Withdraw an earlier report, such as for a node that has returned with another IP address. A
   // foreign node that is still running renews the report within a second.
   node_->identity->record_foreign_node(peer, {}, node_->ports.clock->now());

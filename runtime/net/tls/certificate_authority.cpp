@@ -4,12 +4,15 @@
 #include "runtime/posix/posix_error.hpp"
 #include "runtime/posix/socket.hpp"
 
+#include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <arpa/inet.h>
+#include <array>
+#include <charconv>
 #include <ctime>
 #include <fcntl.h>
 #include <filesystem>
@@ -38,6 +41,7 @@ std::string take_bio_text(BIO* source) {
 bool set_subject(X509* certificate, const std::string& common_name, const validity_period& period) {
   const openssl_ptr<BIGNUM> serial{BN_new(), BN_free};
   const auto name = common_name.substr(0, 64);  // The limit of RFC 5280.
+  if (!add_issue_time(certificate)) return false;
   return X509_set_version(certificate, X509_VERSION_3) == 1 &&
          BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
          BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(certificate)) != nullptr &&
@@ -110,7 +114,7 @@ result<signed_pair> sign_new_key(const std::string& common_name, const validity_
 struct opened_authority {
   certificate_ptr certificate;  ///< The certificate that belongs to `key`.
   private_key_ptr key;
-  std::string bundle;  ///< All trusted certificates as PEM text.
+  std::string bundle;  ///< All certificates as PEM text, starting with `certificate`.
 };
 
 result<opened_authority> open_authority(const pem_file& bundle, const pem_file& key_file) {
@@ -125,6 +129,7 @@ result<opened_authority> open_authority(const pem_file& bundle, const pem_file& 
   if (issuer == authorities->end())
     return failure{errc::invalid_input, key_file.path + " is not the key of " + bundle.path +
                                             "; restore the authority's files"};
+  std::rotate(authorities->begin(), issuer, issuer + 1);
   // Encode the certificates again, because the text of `bundle` may also contain the key.
   const auto text = pem_text_of("ca.crt", [&](BIO* to) {
     return std::ranges::all_of(*authorities, [to](const certificate_ptr& each) {
@@ -132,7 +137,7 @@ result<opened_authority> open_authority(const pem_file& bundle, const pem_file& 
     });
   });
   if (!text) return text.error();
-  return opened_authority{std::move(*issuer), std::move(*key), *text};
+  return opened_authority{std::move(authorities->front()), std::move(*key), *text};
 }
 
 result<opened_authority> open_authority_text(const std::string& authority) {
@@ -169,9 +174,38 @@ status check_certificate_names(const std::vector<std::string>& names) {
   return done{};
 }
 
-/// Returns the size of the first certificate in the PEM text `certificates`.
-std::size_t first_certificate_size(const std::string& certificates) {
-  return std::min(certificates.find("-----BEGIN", 1), certificates.size());
+/// Returns the size of the first `count` certificates in the PEM text `certificates`.
+std::size_t size_of_certificates(const std::string& certificates, int count) {
+  std::size_t size = 0;
+  while (count-- > 0)
+    size = std::min(certificates.find("-----BEGIN", size + 1), certificates.size());
+  return size;
+}
+
+/// Returns the name constraint for a DNS name, an IP address or a network, in OpenSSL's syntax.
+result<std::string> name_constraint_for(const std::string& permitted) {
+  const auto slash = permitted.find('/');
+  const auto host = permitted.substr(0, slash);
+  const int family = host.find(':') == host.npos ? AF_INET : AF_INET6;
+  const int width = family == AF_INET ? 32 : 128;
+  std::array<unsigned char, 16> mask{};
+  const bool is_address = ::inet_pton(family, host.c_str(), mask.data()) == 1;
+  int bits = width;
+  const auto* end = permitted.data() + permitted.size();
+  if (slash == permitted.npos && !is_address && check_certificate_names({host}))
+    return "permitted;DNS:" + host;
+  if (!is_address ||
+      (slash != permitted.npos &&
+       (std::from_chars(&permitted[slash + 1], end, bits).ptr != end || bits < 0 || bits > width)))
+    return failure{errc::invalid_input,
+                   "\"" + permitted + "\" is not a DNS name or a network such as 10.0.0.0/8"};
+  for (auto& byte : mask) {
+    byte = static_cast<unsigned char>(0xff00 >> std::clamp(bits, 0, 8));
+    bits -= 8;
+  }
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  ::inet_ntop(family, mask.data(), text.data(), text.size());
+  return "permitted;IP:" + host + "/" + text.data();
 }
 
 /// Replaces the file `path` atomically and durably.
@@ -187,6 +221,26 @@ status write_signed_pair(const std::string& stem, const result<signed_pair>& pai
   if (!pair) return pair.error();
   if (auto written = replace_pem_file(stem + ".key", (*pair).key, 0600); !written) return written;
   return replace_pem_file(stem + ".crt", (*pair).certificate, 0644);
+}
+
+/// Checks the PEM text `certificate` against its issuer and that issuer's issuer in `authorities`.
+status check_name_constraints(const std::string& certificate, const std::string& authorities) {
+  const auto chain = parse_certificates({"the new certificate", certificate + authorities});
+  if (!chain) return chain.error();
+  auto* leaf = (*chain).front().get();
+  for (std::size_t i = 1; i < (*chain).size(); ++i) {
+    if (X509_check_issued((*chain)[i].get(), (*chain)[i - 1].get()) != X509_V_OK) break;
+    const openssl_ptr<NAME_CONSTRAINTS> constraints{
+        static_cast<NAME_CONSTRAINTS*>(
+            X509_get_ext_d2i((*chain)[i].get(), NID_name_constraints, nullptr, nullptr)),
+        NAME_CONSTRAINTS_free};
+    if (constraints && NAME_CONSTRAINTS_check(leaf, constraints.get()) != X509_V_OK)
+      return failure{errc::invalid_input,
+                     fmt::format("the authority's name constraints do not permit all of {}; use "
+                                 "other addresses, or an authority with another --permit",
+                                 fmt::join(alternative_names(leaf), ", "))};
+  }
+  return done{};
 }
 
 extension_list extensions_for(const certificate_request& request) {
@@ -211,18 +265,27 @@ validity_period valid_for_days(int days) {
   return {now - 3600, now + std::int64_t{days} * 86'400};
 }
 
-status create_authority(const std::string& directory, const validity_period& validity) {
+status create_authority(const std::string& directory, const validity_period& validity,
+                        std::vector<std::string> permitted) {
   for (const auto* name : {"/ca.key", "/ca.crt"})
     if (::access((directory + name).c_str(), F_OK) == 0)
       return failure{errc::invalid_input,
                      directory + name + " exists; use that authority, or name another directory"};
+  extension_list extensions{{NID_basic_constraints, "critical,CA:TRUE,pathlen:1"},
+                            {NID_key_usage, "critical,keyCertSign,cRLSign"}};
+  if (!permitted.empty()) {
+    permitted.insert(permitted.end(), {pinned_key_marker, "localhost", "127.0.0.0/8", "::1"});
+    auto& constraints = extensions.emplace_back(NID_name_constraints, "critical").second;
+    for (const auto& each : permitted) {
+      const auto constraint = name_constraint_for(each);
+      if (!constraint) return constraint.error();
+      constraints += "," + *constraint;
+    }
+  }
   // The time in the name tells the old and the new authority apart during a rotation.
-  return write_signed_pair(
-      directory + "/ca",
-      sign_new_key("Understudy authority " + utc_text(std::time(nullptr)), validity,
-                   {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
-                    {NID_key_usage, "critical,keyCertSign,cRLSign"}},
-                   nullptr, nullptr));
+  return write_signed_pair(directory + "/ca",
+                           sign_new_key("Understudy authority " + utc_text(std::time(nullptr)),
+                                        validity, std::move(extensions), nullptr, nullptr));
 }
 
 status issue_certificate(const std::string& authority_directory, const certificate_request& request,
@@ -232,21 +295,45 @@ status issue_certificate(const std::string& authority_directory, const certifica
   if (!issuer) return issuer.error();
   const auto pair = sign_new_key(request.names.at(0), request.validity, extensions_for(request),
                                  issuer->certificate.get(), issuer->key.get());
+  if (pair)
+    if (auto permitted = check_name_constraints((*pair).certificate, issuer->bundle); !permitted)
+      return permitted;
   if (auto written = write_signed_pair(directory + "/tls", pair); !written) return written;
   return replace_pem_file(directory + "/ca.crt", issuer->bundle, 0644);
 }
 
-result<std::string> read_authority(const std::string& directory) {
-  auto opened = open_authority_directory(directory);
-  const auto key = opened ? private_key_text(opened->key.get()) : opened.error();
-  if (!key) return key.error();
-  return *key + opened->bundle;
+result<std::string> create_cluster_authority(const std::string& directory,
+                                             const validity_period& validity) {
+  auto root = open_authority_directory(directory);
+  if (!root) return root.error();
+  if (X509_get_pathlen(root->certificate.get()) == 0)
+    return failure{errc::invalid_input,
+                   directory +
+                       "/ca.crt permits no intermediate authority; use an authority from "
+                       "`certs init`, or give each node a certificate with --tls"};
+  auto pair = sign_new_key("Understudy cluster authority " + utc_text(std::time(nullptr)), validity,
+                           {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
+                            {NID_key_usage, "critical,keyCertSign"},
+                            {NID_subject_alt_name, std::string{"DNS:"} + pinned_key_marker}},
+                           root->certificate.get(), root->key.get());
+  if (!pair) return pair.error();
+  return pair->key + pair->certificate + root->bundle;
 }
 
-result<std::string> authority_hash(const std::string& authority) {
+result<std::string> root_hash(const std::string& authority) {
   auto opened = open_authority_text(authority);
-  if (!opened) return opened.error();
-  return certificate_hash(opened->certificate.get());
+  const auto chain =
+      opened ? parse_certificates({"the authority", opened->bundle}) : opened.error();
+  if (!chain) return chain.error();
+  const auto& certificates = *chain;
+  const bool is_intermediate =
+      certificates.size() > 1 && has_pinned_key(alternative_names(certificates[0].get())) &&
+      X509_verify(certificates[0].get(), X509_get0_pubkey(certificates[1].get())) == 1;
+  ERR_clear_error();
+  if (is_intermediate) return certificate_hash(certificates[1].get());
+  return failure{errc::invalid_input,
+                 "the cluster accepts only the intermediate authority that `nodes token "
+                 "--authority DIR` creates"};
 }
 
 result<std::string> generate_private_key() {
@@ -281,21 +368,23 @@ result<std::string> sign_request(const std::string& authority, const std::string
       sign_key(key->get(), request.names.at(0), request.validity, extensions_for(request),
                issuer->certificate.get(), issuer->key.get());
   if (!certificate) return certificate.error();
+  if (auto permitted = check_name_constraints(*certificate, issuer->bundle); !permitted)
+    return permitted.error();
   return *certificate + issuer->bundle;
 }
 
 status install_certificate(const std::string& directory, const std::string& certificates,
                            const std::string& key) {
-  const auto size = first_certificate_size(certificates);
-  if (auto written = replace_pem_file(directory + "/ca.crt", certificates.substr(size), 0644);
-      !written)
-    return written;
-  return write_signed_pair(directory + "/tls", signed_pair{certificates.substr(0, size), key});
+  const auto written = replace_pem_file(directory + "/tls.key", key, 0600);
+  return written ? install_renewed_certificate(directory, certificates) : written;
 }
 
+// The node trusts only the roots. Its chain includes its root, which a node with a token looks for.
 status install_renewed_certificate(const std::string& directory, const std::string& certificates) {
-  return replace_pem_file(directory + "/tls.crt",
-                          certificates.substr(0, first_certificate_size(certificates)), 0644);
+  const auto roots = certificates.substr(size_of_certificates(certificates, 2));
+  const auto chain = certificates.substr(0, size_of_certificates(certificates, 3));
+  const auto written = replace_pem_file(directory + "/ca.crt", roots, 0644);
+  return written ? replace_pem_file(directory + "/tls.crt", chain, 0644) : written;
 }
 
 }  // namespace understudy

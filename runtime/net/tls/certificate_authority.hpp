@@ -1,6 +1,7 @@
 #pragma once
-/// A small certificate authority. The `certs` commands keep the authority in a directory. The
-/// controller keeps the authority as PEM text, and signs the requests of joining nodes.
+/// A small certificate authority. The `certs` commands keep the root authority in a directory.
+/// The controller keeps an intermediate authority as PEM text, and signs the requests of joining
+/// nodes. The root's key never reaches a node.
 ///
 /// The directory holds ca.crt and ca.key. Each issued certificate gets a directory with ca.crt,
 /// tls.crt and tls.key, the layout that cert-manager uses. All keys are ECDSA P-256 keys, and their
@@ -18,8 +19,10 @@ namespace understudy {
 validity_period valid_for_days(int days);
 
 /// Creates an authority in `directory`, and creates the directory if necessary. Fails if the
-/// directory already holds an authority.
-status create_authority(const std::string& directory, const validity_period& validity);
+/// directory already holds an authority. Unless `permitted` is empty, the authority can sign only
+/// these DNS names with their subdomains, these networks ("10.0.0.0/8"), and the loopback host.
+status create_authority(const std::string& directory, const validity_period& validity,
+                        std::vector<std::string> permitted = {});
 
 /// A node's certificate is valid for servers and clients, and a user's only for clients.
 enum class certificate_kind { node, user };
@@ -36,10 +39,15 @@ struct certificate_request {
 status issue_certificate(const std::string& authority_directory, const certificate_request& request,
                          const std::string& directory);
 
-/// Returns the authority in `directory` as one PEM text: ca.key, followed by ca.crt.
-result<std::string> read_authority(const std::string& directory);
-/// Returns the certificate_hash() of the certificate that belongs to the key in `authority`.
-result<std::string> authority_hash(const std::string& authority);
+/// Creates an intermediate authority for the cluster below the root in `directory`. Its certificate
+/// has the name `pinned_key_marker`, so that nodes accept nothing from it but pinned node keys.
+/// @returns one PEM text: the new key and certificate, the root, and the rest of ca.crt.
+result<std::string> create_cluster_authority(const std::string& directory,
+                                             const validity_period& validity);
+
+/// Returns the certificate_hash() of the root of `authority`. Fails unless `authority` has the form
+/// that create_cluster_authority() returns.
+result<std::string> root_hash(const std::string& authority);
 
 /// Returns a new private key as PEM text.
 result<std::string> generate_private_key();
@@ -55,7 +63,7 @@ result<std::string> sign_request(const std::string& authority, const std::string
 /// Writes the result of sign_request() and the key to the three files in `directory`.
 status install_certificate(const std::string& directory, const std::string& certificates,
                            const std::string& key);
-/// Replaces only tls.crt in `directory` with the new certificate from sign_request().
+/// Replaces ca.crt and tls.crt in `directory` with the result of sign_request().
 status install_renewed_certificate(const std::string& directory, const std::string& certificates);
 
 }  // namespace understudy

@@ -1,5 +1,7 @@
 #include "runtime/net/tls/certificate_store.hpp"
 
+#include <ctime>
+
 namespace understudy {
 
 result<std::shared_ptr<certificate_store>> certificate_store::open(std::string directory,
@@ -26,10 +28,16 @@ result<bool> certificate_store::load_if_changed() {
   auto files = read_tls_files(directory_);
   if (!files) return files.error();
   if (*files == loaded_) return false;
-  auto credentials = tls_credentials::for_node(*files, name_);
+  // Once the certificate has expired, no new connection works, so no files can make things worse.
+  // The node must still accept the next ca.crt, which is the first step of a rotation.
+  const bool has_expired = current() && current()->validity().not_after <= std::time(nullptr);
+  auto credentials = tls_credentials::for_node(
+      *files, name_, has_expired && files->certificate == loaded_.certificate);
   if (!credentials) return credentials.error();
   // The peers would reject a certificate from an authority that nobody has announced in ca.crt.
-  if (current() && files->certificate != loaded_.certificate &&
+  // The cluster, which writes the files of a pinned key, has checked the authority already.
+  if (current() && !has_expired && !has_pinned_key((*credentials)->names()) &&
+      files->certificate != loaded_.certificate &&
       !tls_credentials::for_node({loaded_.authorities, files->certificate, files->key}, name_))
     return failure{errc::invalid_input,
                    files->certificate.path +

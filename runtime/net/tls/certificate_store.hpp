@@ -5,7 +5,7 @@
 /// The store compares the contents of the files, not their modification times, so the store also
 /// notices a swapped directory link, as Kubernetes uses for secrets. Invalid files leave the
 /// previous credentials in use, and so does a certificate that the previous authorities have not
-/// issued. Thread-safe.
+/// issued, unless the current certificate has expired. Thread-safe.
 
 #include "runtime/net/tls/tls_credentials.hpp"
 

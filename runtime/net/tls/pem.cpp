@@ -11,6 +11,8 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
+#include <charconv>
+#include <chrono>
 #include <ctime>
 #include <fcntl.h>
 #include <unistd.h>
@@ -20,6 +22,7 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t pem_bytes_max = 1u << 20;
+const std::string issue_time_prefix = "issued at Unix ms ";
 
 openssl_ptr<BIO> open_pem_text(const pem_file& file) {
   ERR_clear_error();
@@ -125,6 +128,25 @@ std::string public_key_hash(const EVP_PKEY* key) {
 validity_period validity_of(const X509* certificate) {
   return {seconds_of(X509_get0_notBefore(certificate)),
           seconds_of(X509_get0_notAfter(certificate))};
+}
+
+bool add_issue_time(X509* certificate) {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  const auto text = std::to_string(now / std::chrono::milliseconds{1});
+  return X509_NAME_add_entry_by_NID(
+             X509_get_subject_name(certificate), NID_description, MBSTRING_UTF8,
+             reinterpret_cast<const unsigned char*>((issue_time_prefix + text).c_str()), -1, -1,
+             0) == 1;
+}
+
+std::int64_t issue_time_ms(const X509* certificate) {
+  std::array<char, 64> text{};
+  X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_description, text.data(),
+                            text.size());
+  auto time_ms = validity_of(certificate).not_before * 1000;
+  if (std::string_view{text.data()}.starts_with(issue_time_prefix))
+    std::from_chars(text.data() + issue_time_prefix.size(), text.data() + text.size(), time_ms);
+  return std::max<std::int64_t>(time_ms, 1);
 }
 
 std::string utc_text(std::int64_t seconds) {

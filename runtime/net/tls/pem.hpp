@@ -40,8 +40,8 @@ result<private_key_ptr> parse_private_key(const pem_file& file);
 /// Characters that are not printable are replaced by '?'.
 std::vector<std::string> alternative_names(const x509_st* certificate);
 
-/// A name that only the certificates have which the cluster has issued for a join token. The
-/// cluster view pins the key of such a certificate, so nodes ignore the certificate's dates.
+/// The name that marks the cluster's intermediate authority, and the certificates that it issues.
+/// The cluster view pins the key of such a certificate, so nodes ignore the certificate's dates.
 inline constexpr const char* pinned_key_marker = "pinned-key.understudy.invalid";
 /// Returns true if `names` contains `pinned_key_marker`.
 bool has_pinned_key(const std::vector<std::string>& names);
@@ -56,6 +56,13 @@ struct validity_period {
   std::int64_t not_after = 0;
 };
 validity_period validity_of(const x509_st* certificate);
+/// Records the current time in the subject of a new certificate, because its validity period begins
+/// an hour earlier. Returns false if OpenSSL fails.
+bool add_issue_time(x509_st* certificate);
+/// Returns the time from add_issue_time(), or else the start of the validity period. The unit is
+/// milliseconds since the Unix epoch, and the result is at least 1.
+std::int64_t issue_time_ms(const x509_st* certificate);
+
 /// Formats seconds since the Unix epoch as in "2031-05-04T12:00:00Z".
 std::string utc_text(std::int64_t seconds);
 

@@ -254,14 +254,19 @@ class tls_acceptor::worker {
 
   void hand_over(tls_connection connection) {
     (void)::epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, connection.socket.get(), nullptr);
-    const auto name = connection.channel->peer_user(node_->cluster);
-    if (name && node_->users && node_->users->current()->find({*name}) != nullptr)
-      connection.client.user = *name;
-    else if (node_->users && connection.channel->peer_has_certificate())
+    // The login is checked for each request, because the users may change meanwhile.
+    const auto named = connection.channel->peer_user(node_->cluster);
+    const auto users = node_->current_users();
+    if (named && users && (users->is_pending() || users->find(*named) != nullptr))
+      connection.client = *named;
+    else if (users && connection.channel->peer_has_certificate())
       log(peer_address_text(connection.socket.get()), "client_certificate_ignored",
-          name ? "the certificate names the unknown user " + *name + "; run `users add`"
-               : "the certificate has no DNS name of the form USER" +
-                     user_certificate_name(node_->cluster, "") + "; run `certs user`");
+          !named ? "the certificate has no DNS name of the form USER" +
+                       user_certificate_name(node_->cluster, "") +
+                       ", or comes from the cluster's own authority; run `certs user`"
+          : users->find({named->user}) == nullptr
+              ? "the certificate names the unknown user " + named->user + "; check `users list`"
+              : "the certificate belongs to a removed user " + named->user + "; run `certs user`");
     count("established");
     options_.on_established(std::make_shared<tls_connection>(std::move(connection)));
   }

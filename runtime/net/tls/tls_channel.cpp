@@ -227,7 +227,13 @@ void tls_channel::advance(std::string& plaintext) {
     if (const auto* certificate = SSL_get0_peer_certificate(ssl)) {
       peer_has_certificate_ = true;
       peer_names_ = alternative_names(certificate);
-      if (purpose_ != tls_purpose::request)
+      peer_issued_ms_ = issue_time_ms(certificate);
+      // Whoever has the key of the cluster's authority could omit the marker in a certificate.
+      const auto* chain = SSL_get0_verified_chain(ssl);
+      for (int i = 1; i < sk_X509_num(chain) && !has_pinned_key(peer_names_); ++i)
+        if (has_pinned_key(alternative_names(sk_X509_value(chain, i))))
+          peer_names_.emplace_back(pinned_key_marker);
+      if (purpose_ != tls_purpose::request || !is_server_)
         peer_key_hash_ = public_key_hash(X509_get0_pubkey(certificate));
     }
   }
@@ -285,11 +291,12 @@ bool tls_channel::peer_has_name(std::string_view name) const {
   return std::ranges::find(peer_names_, name) != peer_names_.end();
 }
 
-std::optional<std::string> tls_channel::peer_user(std::string_view cluster) const {
+std::optional<login> tls_channel::peer_user(std::string_view cluster) const {
+  if (has_pinned_key(peer_names_)) return std::nullopt;
   const auto suffix = user_certificate_name(cluster, "");
   for (const auto& name : peer_names_)
     if (name.size() > suffix.size() && name.ends_with(suffix) && name.front() != '*')
-      return name.substr(0, name.size() - suffix.size());
+      return login{name.substr(0, name.size() - suffix.size()), {}, peer_issued_ms_};
   return std::nullopt;
 }
 

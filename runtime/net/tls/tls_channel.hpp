@@ -16,6 +16,7 @@
 
 #include "runtime/net/tls/client_hello_limit.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <array>
 #include <optional>
@@ -93,14 +94,16 @@ class tls_channel {
   /// Returns true if the handshake has succeeded and the peer has sent a certificate.
   bool peer_has_certificate() const { return peer_has_certificate_; }
   /// Returns the DNS names, in lower case, and the IP addresses of the peer's verified certificate.
-  /// The list is empty unless peer_has_certificate() is true.
+  /// The list is empty unless peer_has_certificate() is true. It contains `pinned_key_marker` if
+  /// any certificate of the chain does.
   const std::vector<std::string>& peer_names() const { return peer_names_; }
   /// Returns true if peer_names() contains `name`, which must be in lower case.
   bool peer_has_name(std::string_view name) const;
   /// Returns the public_key_hash() of the peer's certificate. Empty unless the peer is a node.
   const std::string& peer_key_hash() const { return peer_key_hash_; }
-  /// Returns USER if the peer's certificate contains the name "USER.user.CLUSTER", else nullopt.
-  std::optional<std::string> peer_user(std::string_view cluster) const;
+  /// Returns the login of USER if the peer's certificate contains the name "USER.user.CLUSTER" and
+  /// does not come from the cluster's own authority. Otherwise returns nullopt.
+  std::optional<login> peer_user(std::string_view cluster) const;
 
   /// Derives a key for `purpose` from the connection's secret (RFC 8446, section 7.5). Every
   /// handshake gives new keys. Requires that the handshake has succeeded.
@@ -142,6 +145,7 @@ class tls_channel {
   std::string error_;
   std::vector<std::string> peer_names_;
   std::string peer_key_hash_;
+  std::int64_t peer_issued_ms_ = 0;
 };
 
 }  // namespace understudy

@@ -116,12 +116,12 @@ tls_credentials_ptr tls_credentials::for_token(std::string authority_hash) {
 }
 
 result<tls_credentials_ptr> tls_credentials::for_node(const tls_files& files,
-                                                      const std::string& name) {
+                                                      const std::string& name, bool ignores_dates) {
   std::shared_ptr<tls_credentials> made{new tls_credentials};
   auto outcome = made->trust(files.authorities);
   if (outcome) outcome = made->use_certificate(files);
   for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT})
-    if (outcome) outcome = made->verify_node_certificate(files, name, purpose);
+    if (outcome) outcome = made->verify_node_certificate(files, name, purpose, ignores_dates);
   if (!outcome) return outcome.error();
   return tls_credentials_ptr{std::move(made)};
 }
@@ -171,7 +171,7 @@ status tls_credentials::use_certificate(const tls_files& files) {
 
 /// Verifies the node's own certificate in the same way as the node's peers will.
 status tls_credentials::verify_node_certificate(const tls_files& files, const std::string& name,
-                                                int purpose) {
+                                                int purpose, bool ignores_dates) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context(), &intermediates);
   const openssl_ptr<X509_STORE_CTX> check{X509_STORE_CTX_new(), X509_STORE_CTX_free};
@@ -184,7 +184,9 @@ status tls_credentials::verify_node_certificate(const tls_files& files, const st
   X509_VERIFY_PARAM_set1_host(checks, name.data(), name.size());
   X509_VERIFY_PARAM_set_purpose(checks, purpose);
   names_ = alternative_names(own);
-  if (has_pinned_key(names_)) X509_VERIFY_PARAM_set_flags(checks, X509_V_FLAG_NO_CHECK_TIME);
+  key_hash_ = public_key_hash(X509_get0_pubkey(own));
+  if (ignores_dates || has_pinned_key(names_))
+    X509_VERIFY_PARAM_set_flags(checks, X509_V_FLAG_NO_CHECK_TIME);
   if (X509_verify_cert(check.get()) != 1) {
     ERR_clear_error();
     return failure{errc::invalid_input, files.certificate.path + ": the certificate for " + name +

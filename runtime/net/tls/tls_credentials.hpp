@@ -49,7 +49,8 @@ class tls_credentials {
   /// Validates the files of a node. The certificate must match the key, come from one of the
   /// authorities, be valid now for servers and clients, and contain the DNS name `name`.
   /// @returns the credentials, or one line that names the file, the problem and the next step.
-  static result<tls_credentials_ptr> for_node(const tls_files& files, const std::string& name);
+  static result<tls_credentials_ptr> for_node(const tls_files& files, const std::string& name,
+                                              bool ignores_dates = false);
   /// Validates the files of a client. If the path of `files.certificate` is empty, the client has
   /// no certificate. Otherwise the certificate must match the key, and the server judges the rest.
   static result<tls_credentials_ptr> for_client(const tls_files& files);
@@ -62,6 +63,8 @@ class tls_credentials {
   bool trusts(const std::string& authority_hash) const;
   /// Returns the DNS names and IP addresses of a node's certificate.
   const std::vector<std::string>& names() const { return names_; }
+  /// Returns the public_key_hash() of a node's certificate.
+  const std::string& key_hash() const { return key_hash_; }
   /// Returns the validity period that ends first in the chain of a node's certificate.
   const validity_period& validity() const { return validity_; }
   /// Returns OpenSSL's context, from which tls_channel creates connections.
@@ -71,11 +74,13 @@ class tls_credentials {
   tls_credentials();
   status trust(const pem_file& authorities);
   status use_certificate(const tls_files& files);
-  status verify_node_certificate(const tls_files& files, const std::string& name, int purpose);
+  status verify_node_certificate(const tls_files& files, const std::string& name, int purpose,
+                                 bool ignores_dates);
 
   openssl_ptr<ssl_ctx_st> context_;
   validity_period validity_;
   std::vector<std::string> names_;
+  std::string key_hash_;
   std::vector<std::string> trusted_hashes_;
   std::string authority_hash_;  ///< Set only by for_token().
 };

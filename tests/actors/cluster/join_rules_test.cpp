@@ -2,10 +2,12 @@
 // configuration that a node receives.
 #include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/join_rules.hpp"
-#include "actors/cluster/users_rules.hpp"
+#include "actors/cluster/node_rules.hpp"
 #include "messages/text.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/net/links/peer_directory.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
 #include "runtime/users/user_table.hpp"
@@ -44,6 +46,7 @@ struct JoinRules : testing::Test {
       committed_view_of({node_at("a", "10.0.0.1:1"), node_at("e", "10.0.0.5:1")})};
   command_context context{"demo", {}, 1'700'000'000'000, node_id_of("a")};
   std::string reply;
+  std::string creator;
 
   /// Applies a command like the controller. Returns the rejection, or an empty string.
   template <class Fill>
@@ -72,12 +75,15 @@ struct JoinRules : testing::Test {
     });
   }
 
-  std::string add_token(const std::string& secret, const std::string& replaces = "") {
+  std::string add_token(const std::string& secret, const std::string& replaces = "",
+                        std::uint32_t uses = 1) {
     return run([&](message::ClusterCommand::Builder command) {
       auto token = command.initAddToken().initToken();
       token.setSecretHash(data_of(hash_secret(secret)));
       token.setExpiresAtMillis(context.time_ms + 1000);
       token.setReplaces(replaces);
+      token.setUses(uses);
+      token.setCreator(creator);
     });
   }
 
@@ -85,7 +91,7 @@ struct JoinRules : testing::Test {
     std::string directory = testing::TempDir() + "authority-XXXXXX";
     ASSERT_NE(::mkdtemp(directory.data()), nullptr);
     ASSERT_TRUE(create_authority(directory, valid_for_days(1)));
-    state.authority = *read_authority(directory);
+    state.authority = *create_cluster_authority(directory, valid_for_days(1));
     std::filesystem::remove_all(directory);
   }
 
@@ -175,31 +181,68 @@ TEST_F(JoinRules, KeepAGroupDroppedWhenANodeJoinsOrChangesItsEntry) {
   EXPECT_TRUE(state.view.is_dropped("cron"));
 }
 
-TEST_F(JoinRules, KeepTheUsersFileThatWasChangedLast) {
-  const auto publish = [this](const std::string& text, std::int64_t age_ms) {
-    const auto rejection = run([&](auto command) {
-      write_users({text, context.time_ms - age_ms}, command.initUpdateUsers());
+struct SettingsRules : JoinRules {
+  const std::string base = "[cluster]\nname = 'demo'\n[service.kv]\n";
+
+  void SetUp() override { state.view.settings = {base}; }
+
+  static std::string users_text(const std::vector<std::string>& operators) {
+    std::string text = "#\n";
+    for (const auto& each : operators) text += "[user." + each + "]\nrole = 'operate'\n";
+    return text;
+  }
+  std::string update(const versioned_text& settings, const versioned_text& users = {}) {
+    ++state.view.version;
+    return run([&](message::ClusterCommand::Builder command) {
+      auto shared = command.initUpdateShared();
+      write_text(settings, shared.initSettings());
+      write_text(users, shared.initUsers());
     });
-    return rejection.empty() ? state.view.users.text : rejection;
-  };
-  constexpr std::int64_t day_ms = 86'400'000;
-  EXPECT_EQ(publish("from a fast clock", -day_ms), "from a fast clock");
-  EXPECT_EQ(publish("ann, bob", 5000), "ann, bob");
-  EXPECT_EQ(publish("ann", 1000), "ann");
-  EXPECT_EQ(publish("ann, bob", 5000), "ann") << "a late command must not undo a revocation";
-  EXPECT_EQ(publish("from a fast clock", -day_ms), "ann");
-  EXPECT_EQ(publish("", 0), "ann");
-  EXPECT_THAT(publish(std::string(published_users_bytes_max + 1, 'x'), 0), HasSubstr("1 MiB"));
+  }
+};
+
+TEST_F(SettingsRules, IgnoreARepeatedChange) {
+  const versioned_text add_bob{users_text({"ann", "bob"}), 0};
+  ASSERT_EQ(update({}, add_bob), "");
+  EXPECT_EQ(update({}, add_bob), "") << "the sender has missed the reply";
+  ASSERT_EQ(update({}, {users_text({"ann"}), state.view.users.version}), "");
+  EXPECT_EQ(update({}, add_bob), concurrent_change_text);
+  EXPECT_THAT(state.view.users.text, Not(HasSubstr("bob")));
 }
 
-TEST_F(JoinRules, IssueACertificateThatNamesNoOtherNodeOrUser) {
-  EXPECT_EQ(add_token("secret"), missing_authority_text);
+TEST_F(SettingsRules, RefuseInvalidAndHarmfulChanges) {
+  EXPECT_THAT(update({base + "partitions = 2"}), HasSubstr("cannot change"));
+  EXPECT_THAT(update({base + "replication = 'leaderless'"}), HasSubstr("cannot change"));
+  EXPECT_THAT(update({"[cluster]\nname = 'other'"}), HasSubstr("name is demo"));
+  EXPECT_THAT(update({base + "[moves]\nbytes_per_second = 0"}), HasSubstr("bytes_per_second"));
+  EXPECT_THAT(update({"[cluster]\nname = 'demo'\nanonymous = 'read'"}),
+              HasSubstr("no client could operate"));
+  EXPECT_THAT(update({}, {std::string((1u << 20) + 1, '#')}), HasSubstr("1 MiB"));
+  EXPECT_THAT(update({}, {"[user.ann]"}), HasSubstr("role"));
+  EXPECT_EQ(update({base + "partitions = 1\n[moves]\nrebuild_after_seconds = 7"}), "");
+  EXPECT_EQ(state.view.rebuild_after_ms, 7000u);
+}
+
+TEST_F(SettingsRules, RevokeTheTokensOfARemovedOperatorForGood) {
+  install_authority();
+  ASSERT_EQ(update({}, {users_text({"ann", creator = "bob"})}), "");
+  ASSERT_EQ(add_token("secret"), "");
+  ASSERT_EQ(update({}, {users_text({"ann"}), state.view.users.version}), "");
+  EXPECT_THAT(add_token("late"), HasSubstr("bob no longer has the role"));
+  ASSERT_EQ(add_token("secret"), "") << "a repeated command";
+  EXPECT_THAT(join({.secret = "secret", .signing_request = new_signing_request()}),
+              HasSubstr("was revoked"));
+}
+
+TEST_F(JoinRules, IssueACertificateOnlyForTheCheckedHosts) {
+  EXPECT_THAT(add_token("secret"), HasSubstr("cannot issue certificates yet"));
   install_authority();
   ASSERT_EQ(add_token("secret"), "");
   const auto request = new_signing_request();
   ASSERT_EQ(join({.secret = "secret",
                   .signing_request = request,
-                  .hosts = {"10.0.0.4", "A.node.demo", "root.user.demo", "*.example"}}),
+                  .hosts = {"10.0.0.4", "A.node.demo", "root.user.demo", "*.example",
+                            "login.example.com", "10.9.9.9"}}),
             "");
   EXPECT_THAT(reply, Not(HasSubstr("PRIVATE")));
   EXPECT_THAT(alternative_names(parse_certificates({"reply", reply})->front().get()),
@@ -234,13 +277,59 @@ TEST_F(JoinRules, BoundTheTokensAndDropExpiredTokensFirst) {
   EXPECT_THAT(add_token("more"), HasSubstr("64 valid join tokens"));
   context.time_ms += 1000;
   EXPECT_EQ(add_token("more"), "");
-  EXPECT_EQ(state.view.tokens.size(), 1u);
+  EXPECT_EQ(state.view.tokens.size(), 64u);
 }
 
-TEST_F(JoinRules, RevokeTheCertificateOfARemovedNode) {
+TEST_F(JoinRules, RefuseTheKeysOfARemovedNode) {
+  const auto with_key = [](const std::string& key) {
+    auto node = node_at("d", "10.0.0.4:1");
+    node.file_keys = {key};
+    return node;
+  };
+  ASSERT_EQ(join({with_key("first")}), "");
+  context.sender = node_id_of("d");
+  for (const auto* key : {"shared", "renewed"})
+    ASSERT_EQ(run([&](auto command) { write_node(with_key(key), 1, command.initUpdateNode()); }),
+              "");
+  state.view.nodes[0].file_keys = {"shared"};
+  state.view.nodes[1].membership = node_membership::leaving;
+  remove_departed_nodes(state.view, {});
+  for (const auto* key : {"first", "renewed"})
+    EXPECT_THAT(join({with_key(key)}), HasSubstr("was revoked"));
+  EXPECT_TRUE(state.view.accepts_key("shared", false));
+  EXPECT_EQ(join({with_key("new")}), "");
+}
+
+TEST_F(JoinRules, RevokeASilentNodeBeforeItsReplicasHaveMoved) {
+  state.view.nodes[1].key_hash = "pinned";
+  context.absent[node_id_of("e")] = 1;
+  ASSERT_EQ(run([](auto command) { command.setRemove("e"); }), "");
+  EXPECT_FALSE(state.view.accepts_key("pinned", true));
+}
+
+TEST_F(SettingsRules, DoNotOpenTheClusterByAnOmission) {
+  state.view.settings = {"[cluster]\nname = 'demo'\nusers = 'u'\n"};
+  EXPECT_THAT(update({base}), HasSubstr("everybody could operate"));
+}
+
+TEST_F(JoinRules, SpendATokenButAnswerARepeatedJoin) {
   install_authority();
-  state.view.removed_nodes = {"d"};
-  EXPECT_THAT(join({}), HasSubstr("revoked its certificate"));
+  ASSERT_EQ(add_token("for e", "e"), "");
+  ASSERT_EQ(add_token("two", "", 2), "");
+  context.absent[node_id_of("e")] = 1;
+  const join_attempt first{node_at("e", "10.0.0.9:1"), 1, true, "for e", new_signing_request()};
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(join(first), "");
+  EXPECT_THAT(join({first.node, 2, true, "for e", new_signing_request()}), HasSubstr("used up"));
+
+  // The removed node still has the token, which had one more use.
+  const auto request = new_signing_request();
+  ASSERT_EQ(join({.secret = "two", .signing_request = request}), "");
+  EXPECT_THAT(join({node_at("x", ""), 1, false, "two", request}),
+              HasSubstr("belongs to another node"));
+  state.view.nodes[1].membership = node_membership::leaving;
+  remove_departed_nodes(state.view, {});
+  EXPECT_THAT(join({.secret = "two", .signing_request = new_signing_request()}),
+              HasSubstr("was revoked"));
 }
 
 TEST_F(JoinRules, RenewOnlyTheSendersPinnedKey) {
@@ -331,12 +420,12 @@ struct ReceivedConfig : testing::Test {
       data = "private")",
                                    "test.toml", schema);
     ASSERT_TRUE(file) << file.error().text;
-    view.settings = (*file).shared_settings;
+    view.settings.text = (*file).shared_settings;
   }
 };
 
 TEST_F(ReceivedConfig, HasTheSharedSettingsWithVariablesExpandedOnce) {
-  EXPECT_THAT(view.settings, Not(HasSubstr("private")));
+  EXPECT_THAT(view.settings.text, Not(HasSubstr("private")));
   auto config = received_config(view, own, schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->name, "demo");
@@ -344,7 +433,7 @@ TEST_F(ReceivedConfig, HasTheSharedSettingsWithVariablesExpandedOnce) {
   EXPECT_EQ(config->timing.phi_threshold, 7.5);
   EXPECT_EQ(config->services.at(0).partitions, 4u);
   EXPECT_EQ(config->nodes.at(0).name, "d");
-  EXPECT_EQ(config->shared_settings, view.settings);
+  EXPECT_EQ(config->shared_settings, view.settings.text);
 }
 
 TEST_F(ReceivedConfig, RejectsAnotherProgram) {
@@ -353,9 +442,9 @@ TEST_F(ReceivedConfig, RejectsAnotherProgram) {
 }
 
 TEST_F(ReceivedConfig, SuitsTheProgramsFromBeforeAndAfterTheRemovalOfAService) {
-  const auto next = view.settings;
+  const auto next = view.settings.text;
   EXPECT_EQ(with_removed_services(next, next), next);
-  view.settings = with_removed_services(next, "[service.kv]\n[service.old]\npartitions = 2\n");
+  view.settings.text = with_removed_services(next, "[service.kv]\n[service.old]\npartitions = 2\n");
   auto before = received_config(view, own, {{"kv", "old"}, {}});
   auto after = received_config(view, own, schema);
   ASSERT_TRUE(before && after);
@@ -372,11 +461,31 @@ TEST_F(ReceivedConfig, LetsANodeRestartWithAProgramThatHasDroppedASingleton) {
   EXPECT_THAT(missing_groups_of(view, *config), ElementsAre("cron"));
 }
 
-TEST_F(ReceivedConfig, UsesThePublishedUsersUnlessTheNodeNamesAFile) {
-  EXPECT_TRUE(received_config(view, own, schema)->uses_published_users);
+TEST_F(ReceivedConfig, TakesOnlyAnUnknownServiceFromTheNodesFile) {
   auto with_file = own;
-  with_file.users = "users.toml";
-  EXPECT_FALSE(received_config(view, with_file, schema)->uses_published_users);
+  with_file.file_settings = "[service.kv]\npartitions = 9\n[service.shop]\npartitions = 2\n";
+  auto config = received_config(view, with_file, {{"kv", "shop"}, {}});
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_EQ(config->find_service("kv")->partitions, 4u);
+  EXPECT_EQ(config->find_service("shop")->partitions, 2u);
+}
+
+TEST_F(ReceivedConfig, FollowsRatesAtOnceAndNamesTheOtherKeys) {
+  const auto users = std::make_shared<user_directory>(nullptr, nullptr, nullptr);
+  node_settings settings{*received_config(view, own, schema), {}, users, nullptr};
+  const auto snapshot_rate = settings.snapshot_rate();
+  EXPECT_TRUE(users->current()->is_pending());
+  view.settings.text +=
+      "[log]\nsnapshot_bytes_per_second = 70000\nretain_bytes = 0\n[moves]\nbytes_per_second = "
+      "80000\n[service.foreign]\n";
+  settings.follow(view);
+  EXPECT_FALSE(users->current()->is_pending());
+  EXPECT_EQ(snapshot_rate.get(), 70'000u);
+  EXPECT_EQ(settings.move_rate().get(), 80'000u);
+  EXPECT_THAT(settings.current()->restart_keys, ElementsAre("log.retain_bytes"));
+  EXPECT_FALSE(settings.current()->needs_new_start);
+  settings.follow({.version = view.version - 1, .users = {"[user.removed]\nrole = 'read'"}});
+  EXPECT_TRUE(users->current()->users().empty()) << "a late view from a peer that is behind";
 }
 
 }  // namespace

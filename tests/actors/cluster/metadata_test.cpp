@@ -117,11 +117,44 @@ TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   EXPECT_FALSE(cluster.wait_for_leader(3s));
   const auto add_service = [](message::ClusterCommand::Builder command) {
     write_placement("counter", {.replication_factor = 3, .partitions = {{.replicas = {{1}}}}},
-                    command.initUpdateSettings().initPlacements(1)[0]);
+                    command.initUpdateShared().initPlacements(1)[0]);
   };
   ASSERT_EQ(command_result(cluster, "a", add_service), "done");
   ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_EQ(cluster.voter_count(), 3u);
+}
+
+// Each node replaces the users that it has read, while nodes crash.
+TEST(MetadataGroup, LosesNoAcknowledgedChangeOfTheUsers) {
+  auto cluster = stateless_elastic_cluster(3);
+  ASSERT_TRUE(cluster.wait_for_moves());
+  const auto acknowledged = std::make_shared<std::vector<std::string>>();
+  for (std::size_t round = 0; round < 60; ++round) {
+    if (round % 10 == 3) cluster.node(cluster.nodes()[round / 10 % 3]).crash();
+    if (auto& host = cluster.node(cluster.nodes()[round / 10 % 3]);
+        round % 10 == 8 && !host.running())
+      host.start();
+    for (const auto& name : cluster.nodes()) {
+      const auto node = cluster.node(name).context();
+      if (!node) continue;
+      const auto entry = "[user." + name + std::to_string(round) + "]\nrole = 'read'\n";
+      const versioned_text next{node->view()->users.text + entry, node->view()->users.version};
+      cluster.node(name).call([&] {
+        send_cluster_command(
+            *node, [&](auto command) { write_text(next, command.initUpdateShared().initUsers()); },
+            [acknowledged, entry](const auto& reply) {
+              if (reply) acknowledged->push_back(entry);
+            });
+      });
+    }
+    cluster.advance(std::chrono::milliseconds{10 + round % 5 * 40});
+  }
+  cluster.advance(10s);
+  EXPECT_GT(acknowledged->size(), 5u);
+  for (const auto& name : cluster.nodes())
+    for (const auto& each : *acknowledged)
+      EXPECT_NE(cluster.node(name).context()->view()->users.text.find(each), std::string::npos)
+          << each;
 }
 
 TEST(Controller, IgnoresAReportAboutAnotherVersionOfTheAssignment) {

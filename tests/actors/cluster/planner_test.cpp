@@ -1,6 +1,7 @@
 // Tests the planner and the node commands without actors. A model completes the moves.
 #include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/settings_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 
 #include <fmt/format.h>
@@ -364,12 +365,19 @@ TEST(NodeRules, KeepsALeaderAndOneNode) {
 std::string configure_group(planned_cluster& cluster, const std::string& name, group_kind kind,
                             std::uint32_t replicas, std::size_t partitions) {
   capnp::MallocMessageBuilder builder;
-  auto settings = builder.initRoot<message::ClusterCommand::Settings>();
-  settings.setText("text");
-  settings.setRebuildAfterMillis(rebuild_ms);
+  auto shared = builder.initRoot<message::ClusterCommand::Shared>();
+  auto text = fmt::format(
+      "[cluster]\nname = 'x'\n[moves]\nrebuild_after_seconds = {}\n[service.{}]\npartitions = "
+      "{}\nreplication = '{}'\n",
+      rebuild_ms / 1000, name, partitions,
+      kind == group_kind::raft ? "leader-follower" : "leaderless");
+  if (replicas != 0) text += fmt::format("replicas = {}\n", replicas);
+  write_text({text, cluster.view.settings.version}, shared.initSettings());
   write_placement(name, {kind, replicas, {}, {partitions, assignment{.replicas = {nth(0)}}}},
-                  settings.initPlacements(1)[0]);
-  const auto outcome = update_settings(cluster.view, settings);
+                  shared.initPlacements(1)[0]);
+  auto next = cluster.view;
+  const auto outcome = update_shared(next, shared);
+  if (outcome) cluster.view = next;
   return outcome ? "" : outcome.error().text;
 }
 
@@ -377,7 +385,6 @@ TEST(NodeRules, ChangesReplicationFactorsAndPlacesNewGroups) {
   planned_cluster cluster{6};
   EXPECT_EQ(configure_group(cluster, "kv", group_kind::raft, 3, 6), "");
   EXPECT_EQ(configure_group(cluster, "carts", group_kind::multi_writer, 3, 6), "");
-  EXPECT_EQ(cluster.view.settings, "text");
   EXPECT_EQ(cluster.settle(), 0u);
   for (const std::uint32_t replicas : {5u, 1u}) {
     EXPECT_EQ(configure_group(cluster, "kv", group_kind::raft, replicas, 6), "");

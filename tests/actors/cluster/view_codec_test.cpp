@@ -9,19 +9,33 @@ namespace {
 cluster_view view_with_every_field() {
   const auto a = node_id_of("a"), b = node_id_of("b"), c = node_id_of("c");
   const assignment moving{7, {c}, move_step::switching, {c}, a, {a}, {a, b}, 99, {{c, 6}}, true};
-  return {
-      .version = first_view_version(2),
-      .nodes =
-          {{a, "a", "h:1", "h:2", "z", "h", 3, node_membership::leaving, false, "n", "k", {"kv"}},
-           {b, "b"},
-           {c, "c"}},
-      .priorities = {{b, 0}},
-      .placements = {{"kv", {group_kind::multi_writer, 1, "x", {moving, {.replicas = {b}}}}}},
-      .removed_nodes = {"d"},
-      .settings = "[cluster]",
-      .tokens = {{"hash", 5, "d"}},
-      .rebuild_after_ms = 8,
-      .users = {"[user.ann]", 9, "a"}};
+  return {.version = first_view_version(2),
+          .nodes = {{a,
+                     "a",
+                     "h:1",
+                     "h:2",
+                     "z",
+                     "h",
+                     3,
+                     node_membership::leaving,
+                     false,
+                     "n",
+                     "k",
+                     {"kv"},
+                     true,
+                     {"f"},
+                     {"c"}},
+                    {b, "b"},
+                    {c, "c"}},
+          .priorities = {{b, 0}},
+          .placements = {{"kv", {group_kind::multi_writer, 1, "x", {moving, {.replicas = {b}}}}}},
+          .removed_nodes = {"d"},
+          .settings = {"[cluster]", 3},
+          .tokens = {{"hash", 5, "d", "ann", 2, {"h"}, {"k"}, true}},
+          .rebuild_after_ms = 8,
+          .users = {"[user.ann]", 9},
+          .revoked_keys = {"r"},
+          .authority_id = "i"};
 }
 
 TEST(ViewCodec, PreservesEveryField) {

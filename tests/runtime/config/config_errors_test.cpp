@@ -39,7 +39,7 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(
       after_node("rack = \"x\"\n"),
       "demo.toml:8: node.rack: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, priority, memory_max, zone, host, weight or redis");
+      "certificate_name, audit_file, priority, memory_max, zone, host, weight or redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {

@@ -38,7 +38,7 @@ TEST(LiveLogSink, WritesEachEventAsOneLineWithoutControlCharacters) {
   testing::internal::CaptureStdout();
   live_log_sink{{}}.write(severity::event, "\xc3\xa9\naudit: ann\r\x1b[2J\xc2\x9b\xff");
   EXPECT_EQ(testing::internal::GetCapturedStdout(),
-            "\xc3\xa9\\naudit: ann\\x0d\\x1b[2J\\xc2\\x9b\\xff\n");
+            "\xc3\xa9\\naudit\\u003a ann\\x0d\\x1b[2J\\xc2\\x9b\\xff\n");
   EXPECT_EQ(format_log_line({}, severity::warning, "x\ny", {}), "x\\ny");
 }
 

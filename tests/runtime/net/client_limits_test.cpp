@@ -23,6 +23,12 @@ using testing::AllOf;
 using testing::HasSubstr;
 using testing::StartsWith;
 
+struct unused_clock final : clock {
+  time_point now() const override { return {}; }
+  std::int64_t wall_ms() const override { return 0; }
+  void after(duration, caf::actor, task) override {}
+};
+
 /// Gives 4 MiB for buffers, 128 streams, and 1.6 MiB for the connections without a login.
 struct small_memory final : memory_probe {
   memory_sample sample() override { return {.limit = 32u << 20}; }
@@ -59,12 +65,11 @@ struct HttpClientLimits : testing::Test {
       each.secret_hashes = {hash_secret(secret_of(each.name))};
       ASSERT_TRUE(table.add(each));
     }
-    cluster_config cluster;
-    cluster.users = directory / "users.toml";
-    std::ofstream{cluster.users} << table.to_toml();
     const auto node = std::make_shared<node_context>();
     node->ports.log = log;
-    node->users = *user_directory::open(cluster, nullptr, log, std::make_shared<metrics>());
+    node->users = std::make_shared<user_directory>(std::make_shared<unused_clock>(), log,
+                                                   std::make_shared<metrics>());
+    node->users->replace(table);
     node->memory = std::make_shared<memory_limit>("a", std::make_shared<small_memory>());
     set_process_descriptor_budget({.http_connections = 96, .http_streams = 10'000});
     constexpr std::chrono::hours never{1};

@@ -93,7 +93,7 @@ TEST_F(Tls, RepliesAfterThePeerHasClosedItsDirection) {
 TEST_F(Tls, ClientPortsAcceptUsersWithAndWithoutACertificate) {
   const auto user = credentials_in(authority.issue_user("alice"));
   channel_pair named{user, b, "127.0.0.1", client_certificate::optional};
-  EXPECT_EQ(named.server.peer_user("test"), "alice");
+  EXPECT_EQ(named.server.peer_user("test").value().user, "alice");
   EXPECT_FALSE(named.server.peer_user("other"));
   channel_pair anonymous{authority.anonymous_credentials(), b, "localhost",
                          client_certificate::optional};
@@ -243,7 +243,7 @@ TEST_F(Tls, CertificateNamesIgnoreCase) {
       authority.issue("m", {{}, {"A.Node.TEST", "Ann.USER.test"}, valid_for_days(1)});
   const channel_pair pair{credentials_in(mixed), b, "b.node.test"};
   EXPECT_TRUE(pair.server.peer_has_name("a.node.test"));
-  EXPECT_EQ(pair.server.peer_user("test"), "ann");
+  EXPECT_EQ(pair.server.peer_user("test").value().user, "ann");
 }
 
 TEST_F(Tls, AReloadAcceptsAnotherAuthorityOnlyAfterTheAuthorityWasTrusted) {

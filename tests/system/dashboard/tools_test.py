@@ -79,7 +79,7 @@ class Scenario:
 
     def check_hostile_texts(self):
         assert self.send("operate", "/api/v1/leaders/kv", {"node": HOSTILE})[0] == 400
-        self.shows("#events", "audit: operate")
+        self.shows("#events", "user=operate")
         for selector in ("#events", "#letters"):
             self.shows(selector, HOSTILE)
         self.page.submit("#lookup", HOSTILE)

@@ -138,8 +138,6 @@ TEST_F(Join, ExplainsBadInputAndChangesNothing) {
   EXPECT_THAT(failed_join("d", "a", {"--address", "192.0.2.1:7101"}),
               HasSubstr("--address: 192.0.2.1:7101 is not a loopback address"));
   EXPECT_THAT(failed_join("d", "a", {"--weight", "0"}), HasSubstr("--weight: must be from 1"));
-  EXPECT_THAT(failed_join("d", "a", {"--users", path("none.toml")}),
-              HasSubstr("none.toml: cannot be read"));
   EXPECT_THAT(
       failed_join("d", "a", {"--admin", "127.0.0.1:" + std::to_string(cluster->admin_port("a"))}),
       HasSubstr("is in use"));
@@ -218,45 +216,6 @@ TEST_F(Join, FindsAllNodesAtNewAddressesThroughOneSeed) {
     })) << node;
 }
 
-TEST_F(Join, UsesChangedSettingsAtTheNextStart) {
-  found({"a", "b", "c"});
-  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("a/announced-settings")); }));
-  join("d", "b");
-  cluster->kill_hard("a");
-  cluster->configure("a", "[moves]\nrebuild_after_seconds = 77\n");
-  cluster->start("a");
-  EXPECT_TRUE(eventually([&] { return view_of("d").rebuild_after_ms == 77'000; }));
-  cluster->kill_hard("b");
-  cluster->start("b");  // The old file of b must not undo the change.
-  ASSERT_TRUE(is_linked("b", "a"));
-  cluster->kill_hard("d");
-  join("d", "b", {"--priority", "7"});
-  ASSERT_TRUE(eventually([&] { return view_of("d").priorities.contains(node_id_of("d")); }));
-  EXPECT_THAT(view_of("d").settings, HasSubstr("rebuild_after_seconds = 77"));
-}
-
-TEST_F(Join, AppliesChangedAccessRulesWithOneRestartAndAsksForThatRestart) {
-  found({"a", "b", "c"});
-  ASSERT_TRUE(eventually([&] { return std::filesystem::exists(path("a/announced-settings")); }));
-  join("d", "a");
-  join("e", "a");
-  cluster->kill_hard("e");
-  cluster->kill_hard("a");
-  auto text = *load_text(cluster->config_file());
-  std::ofstream{cluster->config_file()}
-      << text.insert(text.find("[cluster]\n") + 10, "anonymous = \"read\"\n");
-  cluster->start("a");
-  ASSERT_TRUE(
-      eventually([&] { return view_of("a").settings.find("anonymous") != std::string::npos; }));
-  cluster->start("e");
-  ASSERT_TRUE(is_linked("e", "a"));
-  EXPECT_THAT(redis_client(cluster->redis_port("e"), 20'000).run({"SET", "k", "1"}).text,
-              testing::StartsWith("NO"));
-  EXPECT_TRUE(eventually([&] {
-    return cluster->command("a", "status").output.find("next step: restart d") != std::string::npos;
-  }));
-}
-
 TEST_F(Join, TellsANodeThatHasMissedItsRemoval) {
   found({"a", "b", "c"});
   join("d", "a");
@@ -276,7 +235,8 @@ struct TokenJoin : Join {
 
   /// Creates a token, and returns the options that pass the token to a new node.
   arguments token(const std::string& options = "") {
-    const auto created = cluster->command("a", "nodes token " + options);
+    const auto created =
+        cluster->command("a", "nodes token --authority " + path("certs") + " " + options);
     EXPECT_EQ(created.code, 0) << created.output;
     const auto& lines = created.output;
     return write_token(lines.substr(lines.rfind('\n', lines.size() - 2) + 1));
@@ -293,7 +253,7 @@ struct TokenJoin : Join {
   void reissue(const std::string& node, const validity_period& validity) {
     const auto directory = path(node + "/tls");
     const auto issued =
-        sign_request(*read_authority(path("certs")),
+        sign_request(*create_cluster_authority(path("certs"), valid_for_days(1)),
                      *make_signing_request(*read_pem_file(directory + "/tls.key")),
                      {certificate_kind::node, {node + ".node.test", pinned_key_marker}, validity});
     ASSERT_TRUE(install_renewed_certificate(directory, *issued));
@@ -306,7 +266,7 @@ struct TokenJoin : Join {
 TEST_F(TokenJoin, NeedsOnlyTheToken) {
   found({"a", "b", "c"});
   ASSERT_TRUE(replies("a", {"SET", "key", "value"}, "OK"));
-  join("d", "b", token());
+  join("d", "b", token("--uses 2"));
   cluster->set_environment("e", {{"UNDERSTUDY_JOIN_TOKEN", last_token}});
   join("e", "d");
   EXPECT_EQ(entry_of("e", "e").key_hash.size(), 64u);
@@ -364,7 +324,7 @@ TEST_F(TokenJoin, IsUnnecessaryWithACertificateForTheNodesName) {
 
 TEST_F(TokenJoin, ReplacesANodeAndRevokesItsKey) {
   found({"a", "b", "c"});
-  const auto general = token();
+  const auto general = token("--uses 2");
   join("d", "a", general);
   cluster->kill_hard("d");
   std::filesystem::rename(path("d"), path("old"));
@@ -375,18 +335,17 @@ TEST_F(TokenJoin, ReplacesANodeAndRevokesItsKey) {
   wipe("d");
   std::filesystem::rename(path("old"), path("d"));
   cluster->start("d");
-  EXPECT_TRUE(logs("d", "does not have the key with which that name has joined"));
+  EXPECT_TRUE(logs("d", "is not the key with which that name has joined"));
   cluster->kill_hard("d");
   remove("d");
   std::filesystem::rename(path("d"), path("old"));
-  EXPECT_THAT(failed_join("d", "a", {"--tls", path("old/tls")}),
-              HasSubstr("admits a node only once"));
+  EXPECT_THAT(failed_join("d", "a", {"--tls", path("old/tls")}), HasSubstr("admits no new node"));
 }
 
 // See moby/moby#25112. The cluster's clock decides about the token and dates the certificate.
 TEST_F(TokenJoin, WorksWithAClockThatIsADayOff) {
   found({"a", "b", "c"});
-  const auto options = token("--valid-seconds 3600");
+  const auto options = token("--valid-seconds 3600 --uses 2");
   const skewed_clock ahead{path("d.clock")}, behind{path("e.clock")};
   ahead.set_offset(std::chrono::hours{24});
   cluster->set_environment("d", ahead.environment());

@@ -168,6 +168,9 @@ TEST_F(LeaderLeaderProcesses, RejectsADataDirectoryOfAnotherReplicationPattern) 
   cluster_.signal("a", SIGTERM);
   ASSERT_EQ(cluster_.wait_for_exit("a", 30s), 0) << cluster_.output("a");
   cluster_.configure("a", "replication = \"leader-follower\"\n");
+  // With any node's view, a would use the cluster's settings.
+  for (const auto* node : {"b", "c"}) cluster_.kill_hard(node);
+  std::filesystem::remove(cluster_.directory() + "/a/cluster-view");
   cluster_.start("a");
   EXPECT_EQ(cluster_.wait_for_exit("a", 30s), 1);
   EXPECT_NE(cluster_.output("a").find("holds kv of replication = \"leader-leader\""),

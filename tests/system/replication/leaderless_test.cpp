@@ -403,11 +403,17 @@ TEST(NodeWithoutReplica, ForwardsRequestsAndRepeatsNoWrite) {
   })) << client.run({"INCR", "n"}).text;
 }
 
-// Node a has R = 1 and b has R = 3, for reads and writes alike. A request can override the level.
+// Until a restarts too, a has R = 1 and b has R = 3, for reads and writes alike. A request can
+// override the level.
 TEST_F(LeaderlessProcesses, UsesTheConfiguredReadLevelByDefault) {
-  cluster_.configure("a", leaderless + "reads = \"local\"\n");
-  cluster_.configure("b", leaderless + "reads = \"all\"\n");
+  for (const auto& node : cluster_.nodes())
+    cluster_.configure(node, leaderless + "reads = \"local\"\n");
   start_all();
+  cluster_.configure("b", leaderless + "reads = \"all\"\n");
+  ASSERT_TRUE(eventually([&] { return cluster_.command("b", "settings apply").code == 0; }));
+  cluster_.kill_hard("b");
+  cluster_.start("b");
+  ASSERT_TRUE(cluster_.wait_until_ready());
   const std::string get = R"("GET","n")";
   const std::string increment = R"("INCR","n")";
   EXPECT_THAT(post("b", "", get), HasSubstr(" 200 "));

@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include <filesystem>
 #include <memory>
 #include <set>
 
@@ -130,6 +131,8 @@ TEST(PartitionedCluster, RejectsAChangedPartitionCount) {
   cluster.signal("a", SIGTERM);
   EXPECT_EQ(cluster.wait_for_exit("a", 30s), 0) << cluster.output("a");
   cluster.configure("a", "partitions = 4\n");
+  // With its view, the node would use the cluster's settings.
+  std::filesystem::remove(cluster.directory() + "/a/cluster-view");
   cluster.start("a");
   EXPECT_EQ(cluster.wait_for_exit("a", 30s), 1);
   EXPECT_THAT(

@@ -1,7 +1,6 @@
 // Tests logins and rights with real processes: over the Redis port, over HTTP, and from the command
 // line.
-#include "runtime/cluster/view_codec.hpp"
-#include "runtime/posix/live_disk.hpp"
+#include "runtime/config/toml_file.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 
@@ -10,6 +9,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <thread>
 
 namespace understudy::test {
 namespace {
@@ -115,10 +115,15 @@ TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
               StartsWith("413"));
 
   for (int i = 0; i < 3; ++i) EXPECT_THAT(cluster.redis()->run("*11"), StartsWith("-"));
-  std::filesystem::resize_file(cluster.users_file(), 0);
-  EXPECT_TRUE(cluster.logs("is empty; copy the users file again"));
+  EXPECT_THAT(cluster.https("POST /metrics",
+                            cluster.bearer("admin") + "Origin: https://evil.example\r\n", "forged"),
+              StartsWith("403"));
+  EXPECT_THAT(cluster.https("GET /api/v1/dead-letters/kv", cluster.bearer("admin")),
+              Not(StartsWith("401")));
+  EXPECT_TRUE(cluster.logs("action=GET /api/v1/dead-letters/kv"));
   EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")), StartsWith("200"));
   const auto log = cluster.output("a");
+  EXPECT_THAT(log, Not(HasSubstr("forged")));
   EXPECT_THAT(log, HasSubstr("redis_protocol_error"));
   EXPECT_EQ(log.find("redis_protocol_error"), log.rfind("redis_protocol_error"));
 }
@@ -151,14 +156,14 @@ TEST(Users, AreLimitedToTheirRoleAndPrefixesOverHttp) {
 }
 
 // redis/redis#15673: the rights to keys were not checked again at EXEC.
-TEST(Users, LoseRightsAndConnectionsWhenTheFileChanges) {
+TEST(Users, LoseRightsAndConnectionsWhenTheUsersChange) {
   const secure_cluster cluster{{"a"}};
   const auto shop = cluster.redis("shop"), reader = cluster.redis("reader");
   const auto old_writer = cluster.redis("writer");
   EXPECT_EQ(shop->run("MULTI"), "+OK");
   EXPECT_EQ(shop->run("SET shop:1 x"), "+QUEUED");
   EXPECT_EQ(shop->run("SET cart:1 x"), "+QUEUED");
-  cluster.replace_in(cluster.users_file(), ", \"cart:\"", "");
+  cluster.users("set shop --role write --prefix shop:");
   const auto new_secret = cluster.users("rotate writer");
   cluster.users("remove reader");
   EXPECT_EQ(reader->read_to_end(), "") << "an idle connection of a removed user is closed";
@@ -171,67 +176,78 @@ TEST(Users, LoseRightsAndConnectionsWhenTheFileChanges) {
   EXPECT_EQ(old_writer->read_to_end(), "");
   EXPECT_THAT(cluster.https("GET /", cluster.bearer("writer")), StartsWith("401"));
 
-  std::ofstream{cluster.users_file(), std::ios::app} << "oops = " << new_secret << "\n";
-  EXPECT_TRUE(cluster.logs("the previous users stay in effect"));
   EXPECT_EQ(new_writer->run("SET k 1"), "+OK");
-  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")),
-              HasSubstr("understudy_users_file_rejected 1"));
+  EXPECT_THAT(cluster.operate("users remove admin").output,
+              HasSubstr("last user with the role operate"));
+  EXPECT_THAT(cluster.https("GET /api/v1/view", cluster.bearer("shop")), Not(HasSubstr("sha256")));
+  EXPECT_THAT(cluster.https("GET /api/v1/view", cluster.bearer("admin")),
+              AllOf(StartsWith("200"), Not(HasSubstr("sha256"))));
 }
 
-TEST(Users, ReachANodeThatHasJoinedWithOnlyAToken) {
-  secure_cluster cluster{{"a", "b", "c"}};
-  const auto path = [&](const std::string& name) { return cluster.directory() + "/" + name; };
-  const auto logs_in = [&](const std::string& node, const std::string& user) {
-    return cluster.https("GET /metrics", cluster.bearer(user), "", node).starts_with("200");
+TEST(Users, LoseTheirCertificatesForGood) {
+  const secure_cluster cluster{{"a"}};
+  const auto get_with = [&](const tls_credentials_ptr& certificate) {
+    return tls_client(cluster.redis_port("a"), certificate).run("EXISTS k");
   };
-  const auto stored_users = [&](const std::string& node) {
-    const auto storage = live_disk::open_read_only(path(node));
-    const auto view = storage ? load_view(**storage) : storage.error();
-    return view ? (*view).users.text : "";
-  };
-  const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("admin")};
-  std::string token;
-  ASSERT_TRUE(eventually([&] {
-    const auto created = cluster.command("a", "nodes token");
-    token = created.output.substr(created.output.rfind('\n', created.output.size() - 2) + 1);
-    return created.code == 0;
-  })) << token;
-  cluster.set_environment("d", {{"UNDERSTUDY_JOIN_TOKEN", token}});
-  cluster.set_environment("e", {{"UNDERSTUDY_JOIN_TOKEN", token}});
-  std::filesystem::copy_file(cluster.users_file(), path("old.toml"));
-  cluster.join("d", "a");
-  ASSERT_TRUE(eventually([&] { return logs_in("d", "reader"); })) << cluster.output("d");
-  EXPECT_THAT(cluster.https("GET /metrics", "", "", "d"), StartsWith("401"));
-  EXPECT_THAT(cluster.https("GET /api/v1/view", cluster.bearer("reader")),
-              AllOf(StartsWith("200"), Not(HasSubstr("sha256"))));
-
+  const auto old = credentials_in(cluster.authority.issue_user("reader"));
+  EXPECT_EQ(get_with(old), ":0");
   cluster.users("remove reader");
-  EXPECT_TRUE(eventually([&] { return !logs_in("d", "reader"); }));
-  cluster.kill_hard("d");
-  cluster.secrets["late"] = cluster.users("add late --role read");
-  ASSERT_TRUE(eventually([&] { return stored_users("a").find("late") != std::string::npos; }));
-  const auto reloads_at_d = [&] { return cluster.output("d").rfind("reloaded the users"); };
-  const auto last_reload = reloads_at_d();
-  cluster.start("d");
-  EXPECT_TRUE(eventually([&] { return logs_in("d", "late"); }));
-  EXPECT_EQ(reloads_at_d(), last_reload) << "the node must fetch the users before it starts";
+  cluster.users("add reader --role operate");
+  EXPECT_THAT(get_with(old), StartsWith("-NOAUTH"));
+  EXPECT_EQ(get_with(credentials_in(cluster.authority.issue_user("reader"))), ":0");
+}
 
-  cluster.join("e", "a", {"--users", path("old.toml")});
-  EXPECT_TRUE(eventually([&] {
-    return cluster.https("GET /api/v1/status", cluster.bearer("admin"), "", "e")
-               .find(R"("other_users_from")") != std::string::npos;
-  }));
-  EXPECT_TRUE(eventually([&] {
-    return cluster.command("a", "status").output.find("the users file of e differs") !=
-           std::string::npos;
-  }));
+TEST(Users, AreAddedByConcurrentCommands) {
+  const secure_cluster cluster{{"a", "b", "c"}};
+  const scoped_variable secret{"UNDERSTUDY_SECRET", cluster.secrets.at("admin")};
+  {
+    std::vector<std::jthread> commands;
+    for (const std::string name : {"u1", "u2", "u3", "u4"})
+      commands.emplace_back([&cluster, name] {
+        const auto added = cluster.command("a", "users add " + name + " --role read");
+        EXPECT_EQ(added.code, 0) << added.output;
+      });
+  }
+  EXPECT_THAT(cluster.command("a", "users list").output,
+              testing::ContainsRegex("u1 .*u2 .*u3 .*u4 "));
+}
 
-  // The node needs neither another node nor a file, and the old file has not undone the removal.
-  for (const auto& node : cluster.nodes()) cluster.kill_hard(node);
-  std::filesystem::remove(cluster.users_file());
-  cluster.start("d");
-  EXPECT_TRUE(eventually([&] { return logs_in("d", "writer"); })) << cluster.output("d");
-  EXPECT_FALSE(logs_in("d", "reader"));
+TEST(Audit, RecordsDestructiveCommandsWithTimeUserAndResultInAFile) {
+  const temporary_directory directory;
+  const secure_cluster cluster{{"a"}, "", "audit_file = \"" + directory / "audit" + "\"\n"};
+  const auto writer = cluster.redis("writer");
+  EXPECT_EQ(writer->run("FLUSHALL"), "+OK");
+  EXPECT_THAT(writer->run("FLUSHDB nonsense"), StartsWith("-"));
+  for (const auto* each : {"MULTI", "flushdb", "EXEC"}) writer->run(each);
+  EXPECT_THAT(call_kv(cluster, cluster.bearer("writer"), R"("flushAll")"), StartsWith("200"));
+  EXPECT_THAT(
+      cluster.https("POST /api/v1/leaders/kv", cluster.bearer("admin"), "\naudit: user=eve"),
+      StartsWith("400"));
+  cluster.users("remove shop");
+  std::string text;
+  ASSERT_TRUE(eventually([&] {
+    return (text = *load_text(directory / "audit")).ends_with("remove:shop\n");
+  })) << text;
+  const auto line = [](const std::string& user, const std::string& rest) {
+    return "audit: time=[-0-9T:]{19}Z node=a user=" + user +
+           " client=127.0.0.1:[0-9]+ result=" + rest + "\n";
+  };
+  EXPECT_THAT(
+      text, testing::MatchesRegex(
+                line("writer", "ok action=flushall") + line("writer", "failed action=flushdb") +
+                line("writer", "ok action=exec flushdb") + line("writer", "ok action=kv flushall") +
+                line("admin", "failed action=POST /api/v1/leaders/kv audit.u003auser=eve") +
+                line("admin", "ok action=GET /api/v1/users") +
+                line("admin", "ok action=POST /api/v1/users remove:shop")));
+}
+
+TEST(Audit, WarnsOfAFullDiskAndBlocksNothing) {
+  const secure_cluster cluster{{"a"}, "", "audit_file = \"/dev/full\"\n"};
+  EXPECT_EQ(cluster.redis("writer")->run("FLUSHALL"), "+OK");
+  EXPECT_TRUE(cluster.logs("result=ok action=flushall"));
+  EXPECT_THAT(cluster.output("a"), HasSubstr("audit_line_lost"));
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("admin")),
+              HasSubstr("understudy_audit_lines_lost_total 1"));
 }
 
 TEST(Users, OperateTheClusterFromTheCommandLine) {
@@ -262,10 +278,9 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
   }
   const scoped_variable certificate{"UNDERSTUDY_TLS", cluster.authority.issue_user("admin")};
   EXPECT_EQ(cluster.command("a", "nodes undrain b").code, 0);
-  EXPECT_TRUE(cluster.logs("audit: admin at 127.0.0.1:"));
-  EXPECT_THAT(cluster.output("a"), HasSubstr("POST /api/v1/nodes/b/undrain"));
+  EXPECT_TRUE(cluster.logs("result=ok action=POST /api/v1/nodes/b/undrain"));
   EXPECT_EQ(cluster.command("a", "backup --to /dev/null").code, 0);
-  EXPECT_TRUE(cluster.logs("requests backup"));
+  EXPECT_TRUE(cluster.logs("result=ok action=backup"));
 }
 
 }  // namespace

@@ -55,6 +55,11 @@ class StateEngine : public testing::Test {
         << cluster_.output(node);
     EXPECT_TRUE(eventually([&] { return cluster_.wait_for_leader() == node; }));
   }
+  /// Changes the cluster's settings, which each node uses from its next start on.
+  void apply(const std::string& service) {
+    cluster_.configure("b", service);
+    ASSERT_TRUE(eventually([&] { return cluster_.command("b", "settings apply").code == 0; }));
+  }
   bool has_logged(const std::string& node, const std::string& text) const {
     return cluster_.output(node).find(text) != std::string::npos;
   }
@@ -98,15 +103,19 @@ TEST_F(StateEngine, RocksDbKeepsAcknowledgedWritesAcrossCrashes) {
 // Node a uses the in-memory engine, and b and c use RocksDB. Each engine installs a snapshot from
 // the other engine.
 TEST_F(StateEngine, InstallsSnapshotsFromEitherEngine) {
-  cluster_.configure("a", in_memory);
+  for (const auto* node : {"a", "b", "c"}) cluster_.configure(node, in_memory);
   cluster_.start_all();
   write(500);
-  make_leader("b");
-  force_snapshot_catch_up("a");
+  make_leader("a");
+  apply(in_rocksdb);
+  force_snapshot_catch_up("b");
   force_snapshot_catch_up("c");
+  make_leader("b");
+  apply(in_memory);
+  force_snapshot_catch_up("a");
   make_leader("a");
   expect_all_at("a");
-  force_snapshot_catch_up("b");
+  apply(in_rocksdb);
   make_leader("b");
   expect_all_at("b");
   // Check again after all nodes have recovered from disk.
@@ -123,15 +132,15 @@ TEST_F(StateEngine, CanBeSwitchedAtRestart) {
   for (const auto* node : {"a", "b", "c"}) cluster_.configure(node, in_memory);
   cluster_.start_all();
   write(1500);
+  apply(in_rocksdb);
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
-  for (const auto* node : {"a", "b", "c"}) cluster_.configure(node, in_rocksdb);
   cluster_.start_all();
   write(1500);
   expect_all_at(wait_for_leader());
   // Switching back to the in-memory engine with a compacted log makes the node print instructions.
   // The node could recover locally only from a full snapshot, such as one created for a peer.
   cluster_.kill_hard("c");
-  cluster_.configure("c", in_memory);
+  apply(in_memory);
   cluster_.start("c");
   EXPECT_TRUE(eventually([&] {
     return has_logged("c", "again, or empty this node's data directory");

@@ -281,6 +281,11 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
   EXPECT_THAT(cluster.command("a", "run --node b").output,
               HasSubstr("move its data directory away"));
   ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
+  // The first recovery has revoked the keys of b and c.
+  for (const std::string node : {"b", "c"})
+    ASSERT_TRUE(
+        !fs::exists(cluster.data("certs")) ||
+        cluster.succeeds("certs node " + node + " --dir " + cluster.data("certs").string()));
   cluster.start("a");
   for (const auto* node : {"b", "c"}) cluster.start_empty(node);
   ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));

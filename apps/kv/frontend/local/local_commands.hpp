@@ -62,9 +62,11 @@ struct server_info {
   /// command.
   std::function<void(const command* spec, understudy::request_result)> report_refusal =
       [](const command*, understudy::request_result) {};
-  /// Logs a command that needs the role `operate`.
-  std::function<void(const session&, const std::string& action)> audit = [](const session&,
-                                                                            const std::string&) {};
+  /// Starts the audit line of an operator's or a destructive command. May return null.
+  std::function<std::unique_ptr<understudy::audit_record>(const session&, std::string action)>
+      audit = [](const session&, const std::string&) {
+        return std::unique_ptr<understudy::audit_record>{};
+      };
 
   /// Returns true if `client` has no rights until the client logs in.
   bool requires_login(const session& client) const {

@@ -73,6 +73,10 @@ bool log_in(local_call& c, std::string_view name, std::string_view secret) {
       c.client.login = std::move(*login);
       return true;
     }
+  if (c.server.users && c.server.users->is_pending()) {
+    c.writer.error("LOADING " + std::string{understudy::users_pending_text});
+    return false;
+  }
   c.server.report_denial(understudy::denial::login_failed, c.client);
   c.writer.error("WRONGPASS invalid username-password pair or user is disabled.");
   return false;

@@ -10,6 +10,8 @@
 
 namespace kv {
 
+using audit_outcome = understudy::audit_record::outcome;
+
 namespace {
 
 using reply_mode = session_settings::reply_mode;
@@ -118,7 +120,9 @@ bool connection::authorize(const command& spec, const server_info& server) {
       return false;
     }
   }
-  if (is_operator_command(spec, arguments)) server.audit(session_, "acl " + to_lower(arguments[1]));
+  if (is_operator_command(spec, arguments))
+    if (const auto record = server.audit(session_, "acl " + to_lower(arguments[1])))
+      record->finish(audit_outcome::ok);
   return true;
 }
 
@@ -158,9 +162,11 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     add_to_transaction(spec, server);
   } else if (needs_service) {
     if (bypasses_transaction) return dispatch_watch(submit);
-    (void)submit_command({.may_be_large = may_have_large_reply(spec),
-                          .read_only = (spec.flags & command::readonly) != 0},
-                         submit);
+    (void)submit_command(
+        {.may_be_large = may_have_large_reply(spec),
+         .read_only = (spec.flags & command::readonly) != 0,
+         .audit = is_destructive(spec) ? server.audit(session_, std::string{spec.name}) : nullptr},
+        submit);
     // Any later command could overtake a scan.
     if ((spec.flags & (command::full_scan | command::partial_scan)) != 0) return false;
   } else if (spec.name == "exec") {
@@ -238,6 +244,7 @@ bool connection::resolve_script(const command& spec, const server_info& server) 
 /// Returns false if `submit` returned an error, which is then the reply.
 bool connection::submit_command(reply_context context, const submit_function& submit) {
   if (const char* error = submit(replies_.size(), reader_.arguments(), context.executed.get())) {
+    if (context.audit) context.audit->finish(audit_outcome::failed);
     reply_error(error);
     return false;
   }
@@ -252,6 +259,8 @@ void connection::complete(std::uint32_t index, Reply::Reader reply) {
     const auto size_before = writer.out().size();
     try {
       const auto& context = replies_.context(index);
+      if (context.audit)
+        context.audit->finish(reply.isError() ? audit_outcome::failed : audit_outcome::ok);
       if (context.is_watch)
         record_watch_revisions(reply, writer);
       else if (context.is_info)
@@ -319,7 +328,13 @@ void connection::execute_transaction(const server_info& server, const submit_fun
     }
   }
   batch_bytes_ += executed->bytes();
-  (void)submit_command({.may_be_large = true, .executed = std::move(executed)}, submit);
+  std::unique_ptr<understudy::audit_record> audit;
+  executed->for_each_command([&](std::span<const std::string_view> arguments) {
+    if (const auto* spec = find_command(arguments[0]); is_destructive(*spec) && !audit)
+      audit = server.audit(session_, "exec " + std::string{spec->name});
+  });
+  (void)submit_command(
+      {.may_be_large = true, .executed = std::move(executed), .audit = std::move(audit)}, submit);
 }
 
 void connection::abort_transaction(std::string_view reason) {

@@ -8,6 +8,8 @@
 /// replies. Invariant: the oldest slot that has not been moved to the output still waits for its
 /// reply.
 
+#include <understudy/frontend.hpp>
+
 #include "apps/kv/commands/transaction.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
 
@@ -29,6 +31,7 @@ struct reply_context {
   bool is_info = false;
   bool read_only = false;
   std::unique_ptr<transaction> executed = {};  ///< The transaction, if the command is EXEC.
+  std::unique_ptr<understudy::audit_record> audit = {};  ///< Set for a destructive command.
 };
 
 class reply_queue {

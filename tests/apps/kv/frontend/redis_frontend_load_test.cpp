@@ -92,8 +92,11 @@ TEST(RedisFrontendLoad, DisconnectsAClientThatOverflowsTheInputBuffer) {
   while (client.send(commands)) {
   }
   ASSERT_TRUE(node.log().wait_for("redis_client_evicted"));
-  EXPECT_EQ(node.log().field("redis_client_evicted", "reason"),
-            "the client keeps sending commands and does not read its replies");
+  // The sizes of the reads decide whether the last growth of the buffer crosses the whole budget.
+  const auto reason = node.log().field("redis_client_evicted", "reason");
+  EXPECT_TRUE(reason == "the client keeps sending commands and does not read its replies" ||
+              reason.starts_with("the buffers of this node's clients exceed 12 MiB"))
+      << reason;
   raw_client good{node.port()};
   good.send("PING\r\n");
   EXPECT_EQ(good.read_until("\r\n"), "+PONG\r\n");

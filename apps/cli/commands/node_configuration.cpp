@@ -1,0 +1,130 @@
+#include "apps/cli/commands/node_configuration.hpp"
+
+#include "apps/cli/commands/common.hpp"
+#include "runtime/cluster/node_contact.hpp"
+#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/repair.hpp"
+#include "runtime/config/toml_file.hpp"
+#include "runtime/net/join/join_client.hpp"
+#include "runtime/users/user_table.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+/// Returns the request with which a member asks for the view, or nullopt if the certificate files
+/// are invalid. The start of the node reports that error.
+std::optional<join_request> member_request(const own_settings& own) {
+  join_request request{own.cluster, {node_id_of(own.name), own.name}};
+  if (!own.keys.contains("tls")) return request;
+  const auto files = read_tls_files(own.keys.at("tls"));
+  const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
+  if (!credentials) return std::nullopt;
+  request.credentials = *credentials;
+  return request;
+}
+
+/// Returns the committed view in the directory `data`, or nullopt. The start of the node reports a
+/// directory that is damaged or belongs to another node.
+std::optional<cluster_view> stored_view_of(const own_settings& own, const std::string& data,
+                                           bool asks_peers) {
+  const auto existing = live_disk::open_read_only(data);
+  if (!existing || !check_claimable(**existing, own.cluster, own.name)) return std::nullopt;
+  const auto stored = load_view(**existing);
+  if (!stored) return std::nullopt;
+  if (asks_peers && check_recovery_marks(**existing))
+    if (const auto locked = live_disk::open_directory(data))
+      return current_view(**locked, *stored, own);
+  return load_repair(**existing).applied_to(*stored);
+}
+
+std::optional<cluster_view> view_from_peers(const own_settings& own, const cluster_config& listed) {
+  auto request = member_request(own);
+  if (!request) return std::nullopt;
+  request->node = configured_peer(*listed.find_node(own.name));
+  std::vector<endpoint> peers;
+  for (const auto& each : listed.nodes)
+    if (each.name != own.name) peers.push_back(each.address);
+  return find_view(*request, peers);
+}
+
+/// Reads the users file of `config`. Only a new cluster depends on the file.
+status read_file_users(cluster_config& config, const std::string& path, bool is_required) {
+  if (path.empty()) return done{};
+  const auto text = load_text(path);
+  auto users = text
+                   ? user_table::parse(*text, path)
+                   : failure{errc::invalid_config,
+                             text.error().text + "; create the users file with `users add --file`"};
+  if (users) config.file_users = users->to_toml();
+  return users || !is_required ? status{done{}} : users.error();
+}
+
+/// Returns the settings of `view` with the nodes of the file. `members` are the local nodes.
+result<cluster_config> merge_with_file(const cluster_view& view,
+                                       const std::vector<own_settings>& members,
+                                       cluster_config listed, const config_schema& schema) {
+  result<cluster_config> merged = listed;
+  for (const auto& own : members) {
+    merged = received_config(view, own, schema);
+    if (!merged) return merged;
+    auto& node = *std::ranges::find(listed.nodes, own.name, &node_config::name);
+    merged->nodes.front().is_witness = node.is_witness;
+    node = merged->nodes.front();
+  }
+  merged->nodes = std::move(listed.nodes);
+  merged->is_received = false;
+  merged->existing |= listed.existing;
+  if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
+  (void)read_file_users(*merged, listed.users, false);
+  return merged;
+}
+
+}  // namespace
+
+cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
+  const auto request = member_request(own);
+  return load_repair(storage).applied_to(
+      request ? refresh_view(storage, stored, *request, own.seeds) : stored);
+}
+
+result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
+                                           const local_nodes& local, bool asks_peers) {
+  auto without_side_effects = schema;  // The program must see only the tables that are in effect.
+  without_side_effects.read_tables = nullptr;
+  auto listed = load_config(file, without_side_effects, local, file_purpose::running);
+  std::vector<std::string> names;
+  if (local.only) names = {*local.only};
+  if (!local.only && listed)
+    for (const auto& each : listed->nodes) names.push_back(each.name);
+  asks_peers = asks_peers && local.only;
+
+  std::vector<own_settings> members;
+  std::optional<cluster_view> newest;
+  for (const auto& name : names) {
+    auto own = complete_from_file({name}, file);
+    auto node = own ? read_own_node(*own, schema) : own.error();
+    if (!node) break;
+    auto view = stored_view_of(members.emplace_back(*own), node->data, asks_peers);
+    if (view && (!newest || view->version > newest->version)) newest = std::move(view);
+  }
+  const bool is_stored = newest.has_value();
+  if (!is_stored && asks_peers && listed && !members.empty())
+    newest = view_from_peers(members.front(), *listed);
+
+  if (!newest) {
+    auto seed = load_config(file, schema, local);
+    const auto read = seed ? read_file_users(*seed, seed->users, !seed->existing) : seed.error();
+    return read ? seed : read.error();
+  }
+  auto config = listed ? merge_with_file(*newest, members, *listed, schema)
+                       : received_config(*newest, members.front(), schema);
+  if (config && !listed)
+    report_failure("warning: " + listed.error().text + "; the node uses the cluster's settings");
+  if (config) config->has_stored_settings = is_stored;
+  return config;
+}
+
+}  // namespace understudy

@@ -1,0 +1,25 @@
+#pragma once
+/// Finds the configuration with which the nodes of a file start.
+///
+/// The file's shared tables and its users file only seed a new cluster. A node that has a stored
+/// view, or reaches a node of the file that has one, takes the shared settings from that view, as a
+/// node that has joined does (join_command.hpp).
+
+#include <understudy/config.hpp>
+
+#include "runtime/cluster/received_config.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/posix/live_disk.hpp"
+
+namespace understudy {
+
+/// Returns the configuration for the `local` nodes of `file`. With `asks_peers`, a single local
+/// node first asks the other nodes for the newest view, for about 3 s at most.
+result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
+                                           const local_nodes& local, bool asks_peers);
+
+/// Returns the newest view that the member `own` can obtain before its start, with its offline
+/// repair. `stored` is the view in `storage`.
+cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own);
+
+}  // namespace understudy

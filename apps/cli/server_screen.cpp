@@ -1,0 +1,96 @@
+#include "apps/cli/server_screen.hpp"
+
+#include "actors/http/nodes_api.hpp"
+#include "apps/cli/admin_client.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/node_endpoints.hpp"
+#include "runtime/json/json.hpp"
+#include "runtime/net/http/http_client.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
+
+#include <algorithm>
+#include <thread>
+
+#include "actors/http/api.capnp.h"
+
+namespace understudy {
+
+namespace {
+
+/// What one node has said about the keys.
+struct key_report {
+  std::string node;
+  std::string own_key = {};
+  bool is_from_cluster = false;
+  std::vector<std::string> revoked = {};
+  std::vector<std::string> pinned = {};
+};
+
+/// A process runs one command.
+std::vector<key_report> key_reports;
+
+std::optional<key_report> ask_for_keys(const cluster_config& file, const node_config& node,
+                                       const client_credentials& credentials) {
+  key_report report{node.name};
+  const auto record_key = [&report](const std::string& key_hash, bool is_from_cluster) {
+    report.own_key = key_hash;
+    report.is_from_cluster = is_from_cluster;
+    return std::string{};
+  };
+  const auto response = http_call(
+      admin_endpoint(node), {"GET", std::string{node_keys_path}, ""}, std::chrono::seconds{1},
+      credentials.without_secret().with_check(record_key), node_certificate_name(file, node));
+  capnp::MallocMessageBuilder arena;
+  auto keys = arena.initRoot<message::NodeKeys>();
+  if (!response || (*response).status != 200 ||
+      !from_json((*response).body, keys, unknown_fields::skip))
+    return std::nullopt;
+  report.revoked = read_names(keys.asReader().getRevoked());
+  report.pinned = read_names(keys.asReader().getPinned());
+  return report;
+}
+
+const key_report* find_revocation(const std::string& key_hash) {
+  const auto found = std::ranges::find_if(key_reports, [&](const key_report& each) {
+    return std::ranges::count(each.revoked, key_hash) > 0;
+  });
+  return found == key_reports.end() ? nullptr : &*found;
+}
+
+std::string check_server_key(const std::string& key_hash, bool is_from_cluster) {
+  if (const auto* accuser = find_revocation(key_hash))
+    return "the server has a key that node " + accuser->node +
+           " reports as revoked; stop that server, and take removed nodes out of the file";
+  if (!is_from_cluster) return {};
+  // The thief of the cluster's authority could vouch for any key, so only the other nodes count.
+  bool is_doubted = false;
+  for (const auto& each : key_reports) {
+    if (each.is_from_cluster || find_revocation(each.own_key) != nullptr) continue;
+    if (std::ranges::count(each.pinned, key_hash) > 0) return {};
+    is_doubted = true;
+  }
+  return is_doubted ? "the server's key has not joined the cluster; repeat the command, and if the "
+                      "error stays, rotate the authority"
+                    : "";
+}
+
+}  // namespace
+
+void screen_servers(const cluster_config& file) {
+  const auto credentials = client_credentials::from_environment(file);
+  if (!file.uses_tls() || !credentials || (*credentials).authorization().empty()) return;
+  const auto nodes = admin_nodes(file);
+  std::vector<std::optional<key_report>> answers(nodes.size());
+  std::vector<std::jthread> threads;
+  for (std::size_t i = 0; i < nodes.size(); ++i)
+    threads.emplace_back([&, i] { answers[i] = ask_for_keys(file, *nodes[i], *credentials); });
+  threads.clear();
+  for (auto& each : answers)
+    if (each) key_reports.push_back(std::move(*each));
+}
+
+client_credentials screened(const client_credentials& credentials) {
+  return credentials.with_check(check_server_key);
+}
+
+}  // namespace understudy

@@ -1,0 +1,163 @@
+#include "runtime/config/shared_settings.hpp"
+
+#include "runtime/config/common_tables.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <sstream>
+
+namespace understudy {
+
+namespace {
+
+toml::table parse_or_empty(const std::string& text) {
+  try {
+    return toml::parse(text);
+  } catch (const toml::parse_error&) {
+    return {};
+  }
+}
+
+std::string settings_text_of(const toml::table& root) {
+  static const std::string no_file;
+  return toml_reader{root, "", no_file}.text_without("node");
+}
+
+std::vector<std::string> key_names_of(const toml::table* table) {
+  std::vector<std::string> names;
+  if (table != nullptr)
+    for (const auto& [name, value] : *table) names.emplace_back(name.str());
+  return names;
+}
+
+/// Adds each value below `table` to `out`, as one line of text under the value's dotted name.
+void flatten_settings(const toml::table& table, const std::string& path,
+                      std::map<std::string, std::string>& out) {
+  for (const auto& [name, value] : table) {
+    const auto key = path + std::string{name.str()};
+    if (const auto* inner = value.as_table()) {
+      if (path == "service.") out[key] = "a table";
+      flatten_settings(*inner, key + ".", out);
+      continue;
+    }
+    std::ostringstream text;
+    text << toml::json_formatter{value, toml::format_flags::none};
+    std::erase(out[key] = text.str(), '\n');
+  }
+}
+
+}  // namespace
+
+std::string shared_settings_of(const toml_reader& root) {
+  auto table = parse_or_empty(root.text_without("node"));
+  if (auto* services = table["service"].as_table())
+    for (auto&& [name, each] : *services)
+      if (auto* keys = each.as_table()) keys->erase("witnesses");
+  return settings_text_of(table);
+}
+
+result<cluster_config> parse_shared_settings(const std::string& text) {
+  static const std::string file = "the settings";
+  try {
+    auto table = toml::parse(text);
+    if (table.contains("node"))
+      return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
+    const config_schema schema{.services = key_names_of(table["service"].as_table()),
+                               .frontend_keys = {},
+                               .singletons = key_names_of(table["singleton"].as_table()),
+                               .tables = key_names_of(&table)};
+    table.insert("node", toml::array{toml::table{{"name", "stand-in"},
+                                                 {"address", "127.0.0.1:1"},
+                                                 {"data", "unused"},
+                                                 {"interface", "unused"}}});
+    return read_received_file({table, "", file}, file, schema, {});
+  } catch (const toml::parse_error&) {
+    return failure{errc::invalid_config, "the settings are not valid TOML"};
+  } catch (const config_error& error) {
+    return failure{errc::invalid_config, error.what()};
+  }
+}
+
+bool settings_difference::is_live() const {
+  constexpr std::array<std::string_view, 8> live_keys{
+      "cluster.anonymous",      "cluster.existing",
+      "cluster.http_hosts",     "cluster.insecure",
+      "cluster.users",          "log.snapshot_bytes_per_second",
+      "moves.bytes_per_second", "moves.rebuild_after_seconds"};
+  return std::ranges::count(live_keys, key) > 0 ||
+         (key.starts_with("service.") && key.ends_with(".replicas"));
+}
+
+std::string settings_difference::describe() const {
+  const auto shown = [](const std::string& value) { return value.empty() ? "(not set)" : value; };
+  return key + ": " + shown(before) + " -> " + shown(after);
+}
+
+std::vector<settings_difference> compare_settings(const std::string& before,
+                                                  const std::string& after) {
+  std::map<std::string, std::string> old_values, new_values;
+  flatten_settings(parse_or_empty(before), "", old_values);
+  flatten_settings(parse_or_empty(after), "", new_values);
+  for (const auto& each : new_values) old_values.try_emplace(each.first);
+  std::vector<settings_difference> differences;
+  for (const auto& [key, value] : old_values) {
+    const auto& next = new_values[key];
+    if (key == "cluster.users" ? value.empty() != next.empty() : value != next)
+      differences.push_back({key, value, next});
+  }
+  return differences;
+}
+
+std::vector<std::string> keys_of(const std::vector<settings_difference>& differences) {
+  std::vector<std::string> keys;
+  for (const auto& each : differences) keys.push_back(each.key);
+  return keys;
+}
+
+std::string with_missing_tables(const std::string& text, const std::string& source,
+                                const char* kind, const std::vector<std::string>& names) {
+  auto merged = parse_or_empty(text);
+  const auto from = parse_or_empty(source);
+  bool has_changed = false;
+  for (const auto& name : names) {
+    const auto* table = from[kind][name].as_table();
+    if (table == nullptr) continue;
+    merged.insert(kind, toml::table{});
+    if (auto* tables = merged[kind].as_table()) has_changed |= tables->insert(name, *table).second;
+  }
+  return has_changed ? settings_text_of(merged) : text;
+}
+
+std::string with_removed_services(const std::string& next, const std::string& previous) {
+  return with_missing_tables(next, previous, "service",
+                             key_names_of(parse_or_empty(previous)["service"].as_table()));
+}
+
+bool has_same_layout(const service_config& x, const service_config& y) {
+  return x.replication == y.replication && x.partitions == y.partitions;
+}
+
+result<cluster_config> check_settings_change(const std::string& previous, const std::string& next) {
+  auto after = parse_shared_settings(next);
+  auto before = parse_shared_settings(previous);
+  if (!after || !before) return after;
+  if (before->name != after->name)
+    return failure{errc::invalid_config,
+                   "the cluster's name is " + before->name + ", and cannot change; check the file"};
+  for (const auto& each : before->services) {
+    const auto* changed = after->find_service(each.name);
+    // A stateless service has no data yet.
+    if (changed == nullptr || each.replication == replication_pattern::none ||
+        has_same_layout(each, *changed))
+      continue;
+    return failure{errc::invalid_config,
+                   "\"" + each.name + "\" has replication = \"" +
+                       std::string{traits_of(each.replication).name} +
+                       "\" and partitions = " + std::to_string(each.partitions) +
+                       ", which cannot change; keep both, or restore a backup into a new cluster"};
+  }
+  return after;
+}
+
+}  // namespace understudy

@@ -1,0 +1,56 @@
+#pragma once
+/// The shared settings: a configuration file without its `[[node]]` tables, as TOML text. The
+/// cluster view holds the only valid copy. All functions are pure, and treat a text that is not
+/// valid TOML as empty.
+
+#include <understudy/config.hpp>
+
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+/// Returns the shared settings of the file `root`. Omits the key `witnesses`, which describes
+/// nodes.
+std::string shared_settings_of(const toml_reader& root);
+
+/// Parses and validates `text` without knowing the program. Any service or singleton is accepted,
+/// and the program's own tables are not checked. The result has one stand-in node.
+result<cluster_config> parse_shared_settings(const std::string& text);
+
+/// A key that has different values in two versions of the settings.
+struct settings_difference {
+  std::string key;     ///< The dotted name, such as "service.kv.replicas".
+  std::string before;  ///< The value as TOML text. Empty if the key is not set.
+  std::string after;
+
+  /// Returns true if a running node follows a change of the key.
+  bool is_live() const;
+  /// Returns "KEY: BEFORE -> AFTER".
+  std::string describe() const;
+};
+
+/// Returns the differences in the order of their keys. A table without keys counts as a key. The
+/// path in `cluster.users` is local to each machine, so only its presence counts.
+std::vector<settings_difference> compare_settings(const std::string& before,
+                                                  const std::string& after);
+
+/// Returns the keys of `differences`.
+std::vector<std::string> keys_of(const std::vector<settings_difference>& differences);
+
+/// Returns `text` with the tables `[KIND.NAME]` of `source` that `text` lacks, for each of `names`.
+std::string with_missing_tables(const std::string& text, const std::string& source,
+                                const char* kind, const std::vector<std::string>& names);
+
+/// Returns `next` with the services of `previous` that `next` lacks. A node can then start with the
+/// version of the program from before or after the removal of a service.
+std::string with_removed_services(const std::string& next, const std::string& previous);
+
+/// Returns true if the replicas of one service can use the same files under both settings.
+bool has_same_layout(const service_config& x, const service_config& y);
+
+/// Validates the settings `next`, and checks that they can follow `previous` without harm to the
+/// data. Returns the parsed settings, or one sentence for the operator.
+result<cluster_config> check_settings_change(const std::string& previous, const std::string& next);
+
+}  // namespace understudy

@@ -43,8 +43,10 @@ tls:
   replicasMax: 16
 
 users:
-  # A Secret with the key users.toml. With TLS, set either this value or cluster.anonymous.
+  # A Secret with the key users.toml: the users of a new cluster. With TLS, set either this value or cluster.anonymous.
   secretName: ""
+  # A Secret with the key `secret`: the secret of a user with the role operate. An upgrade needs it to apply the settings.
+  operatorSecretName: ""
 
 service:
   type: ClusterIP
@@ -69,6 +71,11 @@ resources:
     memory: 1Gi
   limits:
     memory: 1Gi
+
+# For the pod that applies the settings before an upgrade.
+hookResources:
+  requests: {cpu: 50m, memory: 64Mi}
+  limits: {memory: 256Mi}
 
 # The time that a node may take to load its records, before Kubernetes restarts the node.
 startupSeconds: 1800

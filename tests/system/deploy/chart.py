@@ -65,7 +65,7 @@ class Release:
 
     def check_values(self):
         step("checking the chart's values")
-        self._shell(f"helm lint --strict {CHART} --set users.secretName=users")
+        self._shell(f"helm lint --strict {CHART} --set users.secretName=users,users.operatorSecretName=operator")
         self._expect_error(f"helm template kv {CHART}", "users.secretName")
         self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replica=5", "replica")
         self._expect_error(f"helm template kv.1 {CHART} --set cluster.anonymous=read", "release name")
@@ -124,6 +124,7 @@ class Release:
         step("upgrading the release under load")
         old_pods = [self._kubelet.pod(pod) for pod in PODS]
         ready_min = self._expect_lossless("counter", lambda: self._change(manual("upgrade"), 3))
+        expect("existing = true" in self._exec(manual("exec").replace("kv status", "kv settings show")), "the hook has not applied the settings")
         expect(ready_min == 2, f"the number of ready pods fell to {ready_min}")
         for pod in old_pods:
             expect(pod.exit_codes == [0], f"{pod.name} must stop once and cleanly, but has the exit codes {pod.exit_codes}")
@@ -153,7 +154,9 @@ class Release:
         self._shell(manual("scale up").splitlines()[0])
         wait_until("kv-3 rejects the old volume", lambda: (pod := self._kubelet.pod("kv-3")).exit_codes
                    and not pod.deleted.is_set() and "was removed from the cluster" in pod.log.read_text())
-        self._change("kubectl -n shop delete pvc/data-kv-3 pod/kv-3", 4)
+        self._shell("kubectl -n shop delete pvc/data-kv-3 pod/kv-3")
+        wait_until("the old key is refused", lambda: (log := self._kubelet.pod("kv-3").log).exists() and "was revoked" in log.read_text())
+        self._change("kubectl -n shop delete secret/kv-3-tls\n" + manual("scale up").split("\n", 1)[1], 4)
         self._remove_last_node()
         self._shell(manual("scale down").splitlines()[1])
         expect("kv-3" not in self._exec(manual("exec")), "kv-3 is still in the status")
@@ -178,17 +181,16 @@ class Release:
         step("upgrading with another number of founders, and with an invalid configuration")
         upgrade = f"helm upgrade kv {CHART} -n shop --reuse-values"
         self._expect_error(f"{upgrade} --set replicas=5,founders=5", "founders cannot change")
-        self._shell(f"{upgrade} --set cluster.profile=lam")
-        wait_until("kv-2 rejects the configuration", lambda: 2 in self._kubelet.pod("kv-2").exit_codes)
-        expect(self._client.read("greeting") == "hello" and len(self._kubelet.endpoints["kv"]) == 2, "the cluster has stopped")
-        self._shell(f"{upgrade} --set cluster.profile=lan; kubectl -n shop delete --ignore-not-found pod/kv-2")
-        self._wait_for_ready_pods(3)
+        self._expect_error(f"{upgrade} --set cluster.profile=lam", "kv-settings")
+        expect("cluster.profile" in self._kubelet.pod("kv-settings").log.read_text(), "the hook has not named the key")
+        expect(self._client.read("greeting") == "hello" and len(self._kubelet.endpoints["kv"]) == 3, "a pod has stopped")
+        self._shell(f"{upgrade} --set cluster.profile=lan")
 
     def check_reinstallation(self):
         step("uninstalling the release, and installing the release again")
         self._shell("helm uninstall kv -n shop")
         wait_until("the pods are gone", lambda: not self._api.get("/api/v1/pods")["items"])
-        self._shell(f"helm install kv {CHART} -n shop --set users.secretName=kv-users")
+        self._shell(f"helm install kv {CHART} -n shop --set users.secretName=kv-users,users.operatorSecretName=kv-operator")
         self._wait_for_ready_pods(3)
         expect(self._client.read("greeting") == "hello", "a write is missing after the reinstallation")
 

@@ -124,16 +124,23 @@ class Pod:
         while not self.deleted.is_set() and not all(volume.refresh() for volume in self._projected):
             self.deleted.wait(1)
         self._kubelet.network.add_host(self._address)
+        if self._spec["restartPolicy"] == "Never":
+            return self._run_to_completion()
         while not self.deleted.is_set():
             self._run_container()
             self.deleted.wait(2)
         self._kubelet.network.remove_host(self._address)
         self._api.change("DELETE", f"{self._path}?gracePeriodSeconds=0")
 
+    def _run_to_completion(self):
+        self.exit_codes.append(start(self.log, *self._sandbox(self._container["command"] + self._container["args"])).wait())
+        self._kubelet.network.remove_host(self._address)
+        self._api.change("PATCH", f"{self._path}/status", {"status": {"phase": "Failed" if self.exit_codes[0] else "Succeeded"}})
+
     def _prepare_volumes(self):
         group = self._spec["securityContext"]["fsGroup"]
-        volumes = {volume["name"]: volume for volume in self._spec["volumes"]}
-        for mount in self._container["volumeMounts"]:
+        volumes = {volume["name"]: volume for volume in self._spec.get("volumes", [])}
+        for mount in self._container.get("volumeMounts", []):
             volume = volumes[mount["name"]]
             if "persistentVolumeClaim" in volume:
                 path = f"{self._namespace_path}/persistentvolumeclaims/{volume['persistentVolumeClaim']['claimName']}"
@@ -156,7 +163,7 @@ class Pod:
         return ["nsenter", f"--net=/run/netns/{self._address}", "bwrap", *options,
                 root, self._kubelet.images[self._container["image"]], "/", "--proc", "/proc", "--dev", "/dev", *self._mounts,
                 "--ro-bind", self._kubelet.hosts, "/etc/hosts", "--chdir", "/", "--cap-add", "ALL",
-                "--unshare-pid", "--as-pid-1", "--unshare-uts", "--hostname", self._spec["hostname"],
+                "--unshare-pid", "--as-pid-1", "--unshare-uts", "--hostname", self._spec.get("hostname", self.name),
                 "setpriv", f"--reuid={user['runAsUser']}", f"--regid={user['runAsGroup']}", f"--groups={user['fsGroup']}",
                 "--no-new-privs", "--inh-caps=-all", "--bounding-set=-all",
                 "env", "-i", "PATH=/usr/local/bin:/usr/bin", *(f"{name}={value}" for name, value in variables.items()),

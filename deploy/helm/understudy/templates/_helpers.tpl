@@ -92,6 +92,9 @@ exec "$0" run --node "$POD_NAME" "$@"
 {{- if and .Values.tls.enabled (not .Values.users.secretName) (not .Values.cluster.anonymous) }}
 {{- fail "no client could log in: set users.secretName, or give anonymous clients a role with cluster.anonymous" }}
 {{- end }}
+{{- if and .Values.users.secretName (not .Values.users.operatorSecretName) (ne (toString .Values.cluster.anonymous) "operate") }}
+{{- fail "an upgrade could not apply the settings: set users.operatorSecretName" }}
+{{- end }}
 {{- if lt (int .Values.replicas) (int .Values.founders) }}
 {{- fail (printf "replicas cannot be less than founders (%v): for a new release, set founders to the value of replicas" .Values.founders) }}
 {{- end }}

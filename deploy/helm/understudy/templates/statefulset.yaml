@@ -17,7 +17,7 @@ spec:
     metadata:
       labels: {{- include "understudy.selector" . | nindent 8 }}
       annotations:
-        # A node reads the configuration only at startup, so a change must restart the pods.
+        # Most settings take effect at a start, so a change restarts the pods, after settings-hook.yaml has applied it.
         checksum/config: {{ include "understudy.config" . | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}

@@ -29,8 +29,10 @@ struct key_report {
 /// A process runs one command.
 std::vector<key_report> key_reports;
 
-std::optional<key_report> ask_for_keys(const cluster_config& file, const node_config& node,
-                                       const client_credentials& credentials) {
+std::optional<key_report> ask_for_keys(const cluster_config& file, const node_config& node) {
+  // Credentials of its own, because OpenSSL fills caches in a shared store at the first handshake.
+  const auto credentials = client_credentials::from_environment(file);
+  if (!credentials) return std::nullopt;
   key_report report{node.name};
   const auto record_key = [&report](const std::string& key_hash, bool is_from_cluster) {
     report.own_key = key_hash;
@@ -39,7 +41,7 @@ std::optional<key_report> ask_for_keys(const cluster_config& file, const node_co
   };
   const auto response = http_call(
       admin_endpoint(node), {"GET", std::string{node_keys_path}, ""}, std::chrono::seconds{1},
-      credentials.without_secret().with_check(record_key), node_certificate_name(file, node));
+      (*credentials).without_secret().with_check(record_key), node_certificate_name(file, node));
   capnp::MallocMessageBuilder arena;
   auto keys = arena.initRoot<message::NodeKeys>();
   if (!response || (*response).status != 200 ||
@@ -83,7 +85,7 @@ void screen_servers(const cluster_config& file) {
   std::vector<std::optional<key_report>> answers(nodes.size());
   std::vector<std::jthread> threads;
   for (std::size_t i = 0; i < nodes.size(); ++i)
-    threads.emplace_back([&, i] { answers[i] = ask_for_keys(file, *nodes[i], *credentials); });
+    threads.emplace_back([&, i] { answers[i] = ask_for_keys(file, *nodes[i]); });
   threads.clear();
   for (auto& each : answers)
     if (each) key_reports.push_back(std::move(*each));

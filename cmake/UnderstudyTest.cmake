@@ -35,9 +35,10 @@ function(understudy_test name)
   endif()
   understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
                         SOURCES ${sources} ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
-  # With -O1, tests compile 20% faster and run equally fast, because most of the work happens in the libraries.
+  # With these options, tests compile in little more than half the time. They run about as fast, because most of the
+  # work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
   if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
-    target_compile_options(${name} PRIVATE -O1)
+    target_compile_options(${name} PRIVATE -Og $<$<NOT:$<BOOL:${UNDERSTUDY_SANITIZE}>>:-g0>)
   endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})

@@ -16,7 +16,12 @@ namespace understudy {
 /// One action. Writes its line when the result is known, or else on destruction. Thread-safe.
 class audit_record {
  public:
-  enum class outcome { ok, failed, unknown };
+  /// The value of `result` in the line.
+  enum class outcome {
+    ok,       ///< The action has succeeded.
+    failed,   ///< The client has received an error.
+    unknown,  ///< The action may or may not have taken effect.
+  };
 
   /// `user` is empty for an anonymous client. `client` is the client's address.
   audit_record(const node_context& node, const std::string& user, const std::string& client,

@@ -22,7 +22,7 @@ system_test(limits COST 60 PROGRAMS crashing_kv kv slow_service)
 system_test(replication COST 130 PROGRAMS kv wrong_clock)
 understudy_test_run(system_leaderless_clients_test LABEL cluster COST 35 SOAK ENVIRONMENT UNDERSTUDY_COORDINATOR=client
                     COMMAND $<TARGET_FILE:system_replication_test> --gtest_filter=Leaderless*:NodeWithoutReplica.*:Pipelines.*)
-system_test(security COST 40 PROGRAMS kv)
+system_test(security COST 190 PROGRAMS kv)
 system_test(storage COST 130 PROGRAMS failing_files kv)
 system_test(upgrade COST 110 PROGRAMS kv versioned_bank)
 system_test(namespaces LABEL net COST 100 PROCESSORS 2 PROGRAMS balance guard kv SOURCES ../support/network_namespaces.cpp)

@@ -21,6 +21,7 @@ struct ClusterNode {
   isWitness @12 :Bool;
   fileKeys @13 :List(Text);
   certifiedHosts @14 :List(Text);
+  joinedAt @15 :UInt64;
 }
 
 struct ClusterView {
@@ -35,6 +36,7 @@ struct ClusterView {
   users @8 :VersionedText;
   revokedKeys @9 :List(Text);
   authorityId @10 :Text;
+  areMovesPaused @11 :Bool;
 
   struct Placement {
     group @0 :Text;
@@ -55,6 +57,10 @@ struct ClusterView {
     joiningDisk @7 :UInt64;
     addedAt @8 :List(UInt64);  # Pairs of a node id and a version.
     isBootstrapped @9 :Bool;
+    isReversal @10 :Bool;
+    joiningMemory @11 :UInt64;
+    survivingDisk @12 :UInt64;
+    recoveries @13 :UInt32;
   }
 
   struct Token {
@@ -92,10 +98,30 @@ struct MoveReport {
   diskId @5 :UInt64;
   percent @6 :UInt8;
   detail @7 :Text;
+  progress @8 :UInt64;
+  lastEpoch @9 :UInt64;
 }
 
 struct MoveReports {         # Sent repeatedly by each node that takes part in a move.
   reports @0 :List(MoveReport);
+}
+
+struct RoomRequest {}        # Sent by the controller to each node, which replies with NodeRoom.
+
+struct NodeRoom {
+  # See node_room in runtime/cluster/node_room.hpp.
+  memoryRoom @0 :Int64;
+  diskTotal @1 :UInt64;
+  diskAvailable @2 :UInt64;
+  diskLogReserve @3 :UInt64;
+  replicas @4 :List(Replica);
+
+  struct Replica {
+    key @0 :UInt64;
+    data @1 :UInt64;
+    memory @2 :UInt64;
+    disk @3 :UInt64;
+  }
 }
 
 struct ClusterCommand {
@@ -113,6 +139,24 @@ struct ClusterCommand {
     updateMissingGroups @9 :List(Text);  # The groups that the sender's program does not run.
     revokeToken @10 :Text;   # The id of a token. Empty selects all tokens.
     revokeNode @11 :Text;    # The name of a node, whose keys end at once.
+    pauseMoves @12 :Void;
+    resumeMoves @13 :Void;
+    cancelMoves @14 :Void;   # Also pauses, because the planner would start the same moves again.
+    recover @15 :Recovery;
+  }
+
+  struct Recovery {
+    # See recovery_order in actors/cluster/recovery_rules.hpp.
+    lost @0 :List(Text);
+    viewVersion @1 :UInt64;
+    groups @2 :List(Group);
+
+    struct Group {
+      name @0 :Text;
+      partition @1 :UInt32;
+      assignmentVersion @2 :UInt64;
+      startsEmpty @3 :Bool;
+    }
   }
 
   struct Join {
@@ -122,6 +166,7 @@ struct ClusterCommand {
     tokenSecret @3 :Data;
     signingRequest @4 :Text;
     attemptId @5 :UInt64;    # Distinguishes a repeated join from another node with the same name.
+    room @6 :NodeRoom;
   }
 
   struct Shared {

@@ -54,6 +54,9 @@ struct AppendRequest {
   # In heartbeats: each follower's durable position. A follower that lacks the position has lost
   # acknowledged entries.
   timeMillis @8 :Int64;      # The leader's group time.
+  voters @9 :List(UInt64);
+  # In heartbeats during a move. A replica with an empty disk cannot tell whether it is a voter.
+  cannotCommit @10 :Bool;    # True if too few voters acknowledge the leader's entries.
 }
 
 struct AppendReply {

@@ -25,7 +25,7 @@ struct HelloRejected {  # Rejects a handshake. The sender closes the connection 
   foreignCluster @1 :Bool;
   # True if the two nodes appear to belong to different clusters of the same name.
   clusterId @2 :UInt64;      # The sender's cluster id, or 0.
-  removedByView @3 :UInt64;  # The version of a view that lists the receiver as removed, or 0.
+  removedByView @3 :UInt64;  # See excluding_version() in runtime/cluster/former_member_mark.hpp.
 }
 
 struct PeerAddresses {  # The addresses at which the sender and its peers probably listen.
@@ -52,6 +52,8 @@ struct Heartbeat {
   wallMillis @2 :Int64;      # The sender's wall clock time.
   memory @3 :Memory;         # Absent if the sender has no memory limit.
   viewVersion @4 :UInt64;    # The version of the sender's committed cluster view, or 0.
+  diskRoom @5 :Int64 = 0x1000000000000000;  # See disk_usage::room().
+  unheard @6 :List(UInt64);  # The nodes whose heartbeats the sender does not receive.
 
   struct Memory {
     # See memory_report in runtime/node/memory_limit.hpp.

@@ -16,6 +16,7 @@ struct SnapshotChunk {
   bytes @5 :Data;
   checksum @6 :UInt64;    # XXH3 of `bytes`, seeded with the salt and the offset.
   witness @7 :Bool;       # True if the receiver is a witness, so the snapshot has no records.
+  isWaiting @8 :Bool;     # In a probe: the sender has the next chunk, but waits for its rate limit.
 }
 
 struct SnapshotReply {

@@ -30,6 +30,15 @@ struct NodeStatus {
   restartKeys @17 :List(Text) $Json.name("restart_keys");
   # The keys of the shared settings that have changed, and take effect when the node restarts.
   settingsOutdated @18 :Bool $Json.name("settings_outdated");  # True if there are such keys.
+  metadata @19 :ServiceStatus;  # The node's replica of the metadata group. Absent if there is none.
+  notices @20 :List(Notice);
+
+  struct Notice {
+    # A condition that only this node knows of, such as a stuck move on the controller.
+    reason @0 :Text;
+    nextStep @1 :Text $Json.name("next_step");
+    isWarning @2 :Bool $Json.name("is_warning");  # A warning leaves the cluster healthy.
+  }
 
   struct Usage {
     # The use of a limited resource.
@@ -47,6 +56,9 @@ struct NodeStatus {
     timers @4 :UInt64;
     deadLetters @5 :UInt64 $Json.name("dead_letters");
     blocked @6 :Text;          # Why a delivery by this node is waiting. Absent if none is waiting.
+    partition @7 :UInt32;      # Only within `perPartition`.
+    perPartition @8 :List(Outbox) $Json.name("per_partition");
+    # The partitions that have any work, if requested with ?partitions=true.
   }
 
   struct Certificate {
@@ -108,6 +120,7 @@ enum Role {
 
   joining @18;     # Multi-writer: a move copies the partition to this node.
   retiring @19;    # Multi-writer: the replica hands over its entries before it is deleted.
+  frozen @20;      # Raft: the replica does not vote while `recover` selects the best log.
 }
 
 struct ServiceStatus {
@@ -157,6 +170,14 @@ struct ServiceStatus {
   # replicas of the node have caught up.
   storedPartitions @30 :UInt32 $Json.name("stored_partitions");
   # In a summary, the number of partitions of which this node has a replica.
+  lastEpoch @31 :UInt64 $Json.name("last_epoch");  # Raft: the epoch of the entry `lastIndex`.
+  incomplete @32 :Bool;
+  # Raft: true if the records come from a snapshot, and the entries that complete it are missing.
+  electing @33 :Bool;        # Raft: true during the first seconds without a leader.
+  cannotCommit @34 :Bool $Json.name("cannot_commit");
+  # Raft: true if too few voters acknowledge the entries of the leader. `reason` names them.
+  quorumLost @35 :Bool $Json.name("quorum_lost");
+  # Raft: true if so many voters have lost their data that only the command `recover` helps.
 
   struct Member {
     name @0 :Text;

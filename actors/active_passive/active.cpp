@@ -192,7 +192,9 @@ class active_actor final : public role_base {
   void on_handover_request(const understudy::sender& from) {
     if (step_down_if_expired() || !successor_.is_none() || !node().has_node(from.node)) return;
     const auto& peer = view().peers[from.node];
-    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= group().priority) return;
+    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= group().priority ||
+        node().links->cut_links(from.node) > node().links->cut_links(node().id))
+      return;
     hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
   }
 
@@ -245,8 +247,17 @@ class active_actor final : public role_base {
 
   void on_tick(duration) override {
     if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
-    if (tally_) return request_lease(*tally_);
-    extend_hold(heartbeat_hold_deadline());
+    tally_ ? request_lease(*tally_) : extend_hold(heartbeat_hold_deadline());
+    hand_over_if_cut_off();
+  }
+
+  /// Only a node that all others reach can serve all requests (link_table.hpp).
+  void hand_over_if_cut_off() {
+    const auto& links = *node().links;
+    if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;
+    if (const auto next = best_successor();
+        !next.is_none() && links.cut_links(next) < links.cut_links(node().id))
+      step_down_gracefully(role::passive, node().name + " cannot reach all other nodes");
   }
 
   void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {

@@ -17,7 +17,7 @@ class candidate_actor final : public role_base {
   caf::behavior make_role_behavior() override {
     started_at_ = now();
     auto& newest = view().highest_epoch;
-    newest = std::max(newest.next(), handoff().epoch);
+    newest = std::max({newest.next(), handoff().epoch, lowest_epoch()});
     set_epoch(newest);
     if (group().safety == safety::lease) tally_ = make_lease_tally();
     dispatch_table table{
@@ -31,6 +31,15 @@ class candidate_actor final : public role_base {
     check_eligibility();
     if (!tally_ && !is_ending()) fence_previous_active();
     return behavior;
+  }
+
+  /// Returns an epoch above all those that the granters of a lost majority may have granted, so
+  /// that fencing tokens grow across a forced recovery.
+  understudy::epoch lowest_epoch() {
+    constexpr std::uint64_t epochs_per_recovery = 1'000'000'000;
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(group().name, 0);
+    return {row == nullptr ? 0 : row->recoveries * epochs_per_recovery};
   }
 
   /// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from

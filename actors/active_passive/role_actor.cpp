@@ -38,6 +38,12 @@ node_id role_base::best_successor() {
     return found == nullptr || found->membership != node_membership::active;
   };
   if (!std::ranges::all_of(eligible, is_draining)) std::erase_if(eligible, is_draining);
+  const auto cut_links = [this](const rules::contender& each) {
+    return node().links->cut_links(each.node);
+  };
+  if (!eligible.empty())
+    std::erase_if(eligible, [&, fewest = cut_links(std::ranges::min(eligible, {}, cut_links))](
+                                const auto& each) { return cut_links(each) > fewest; });
   for (const auto& each : eligible)
     if (rules::rank(each, eligible) == 0) return each.node;
   return {};

@@ -55,14 +55,17 @@ class file_reader {
     if (auto valid = read_header(); !valid) return valid.error();
     while (!has_summary_)
       if (auto valid = read_block(); !valid) return valid.error();
-    if (progress_.bytes != source_.size) return damaged("data follows the end of the backup");
+    const auto rest = source_.read(progress_.bytes, 1);
+    if (!rest) return rest.error();
+    if (!(*rest).empty()) return damaged("data follows the end of the backup");
     return progress_;
   }
 
  private:
   status read_header() {
-    const auto header = take(std::min<std::uint64_t>(source_.size, file_header_bytes));
+    const auto header = source_.read(0, file_header_bytes);
     if (!header) return header.error();
+    progress_.bytes = file_header_bytes;
     if ((*header).size() < file_header_bytes || !(*header).starts_with(file_magic))
       return failure{errc::corrupted, source_.name +
                                           " is not a backup file; if the file is "
@@ -116,8 +119,8 @@ class file_reader {
   }
 
   result<std::string> take(std::uint64_t count) {
-    if (count > source_.size - progress_.bytes) return damaged("the file is truncated");
-    return source_.read(std::exchange(progress_.bytes, progress_.bytes + count), count);
+    auto bytes = source_.read(std::exchange(progress_.bytes, progress_.bytes + count), count);
+    return bytes && bytes->size() < count ? damaged("the file is truncated") : bytes;
   }
 
   failure damaged(std::string_view cause) const {

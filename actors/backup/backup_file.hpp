@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,11 +40,11 @@ struct totals {
 /// Appends bytes to the file.
 using byte_sink = std::function<status(std::string_view)>;
 
-/// A file that can be read twice.
+/// A file, or a stream that can be read only once.
 struct byte_source {
   std::string name;
-  std::uint64_t size = 0;
-  /// Returns exactly `count` bytes from the position `offset`.
+  std::optional<std::uint64_t> size = {};  ///< nullopt for a stream.
+  /// Returns `count` bytes from the position `offset`, or fewer at the end.
   std::function<result<std::string>(std::uint64_t offset, std::size_t count)> read;
 };
 

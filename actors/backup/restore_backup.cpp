@@ -21,8 +21,14 @@ using partition_state = message::ImportRecords::State;
 constexpr int write_attempts_max = 10;
 
 /// Checks that the program assigns the keys of a block to the block's partition.
-status check_ownership(const service& owner, const partition_id& partition,
-                       std::string_view encoded) {
+status check_ownership(const std::vector<service>& services, const manifest& content,
+                       message::BackupRecords::Reader records) {
+  const std::string name = records.getService();
+  const auto found = std::ranges::find(services, name, &service::name);
+  if (found == services.end()) return done{};
+  const auto& owner = *found;
+  const partition_id partition{records.getPartition(), content.partitions.at(name)};
+  const auto encoded = text_of(records.getEncoded());
   std::optional<std::string_view> foreign;
   if (!partition.is_sole())
     (void)decode_records(encoded, [&](std::string_view key, auto) {
@@ -37,26 +43,48 @@ status check_ownership(const service& owner, const partition_id& partition,
 
 class restore_run {
  public:
-  restore_run(const transport& nodes, const byte_source& file, const restore_options& options,
-              const manifest& content)
-      : file_(file), options_(options), content_(content), agents_(nodes, options.attempt_id) {}
+  restore_run(const transport& nodes, const byte_source& file, const restore_options& options)
+      : file_(file), options_(options), agents_(nodes, options.attempt_id) {}
 
-  status run() {
-    const auto is_loaded = check_cluster();
-    if (!is_loaded)
-      return failure{is_loaded.error().code, is_loaded.error().text + "; nothing was changed"};
-    auto outcome = *is_loaded ? status{done{}} : load();
-    if (outcome) outcome = run_step(step::FINISH);
-    if (!outcome)
-      return failure{outcome.error().code,
-                     "the restore was interrupted: " + outcome.error().text +
-                         "; the cluster rejects requests until you run the restore again"};
-    (void)synchronize_replicas(agents_,
-                               partitions_);  // The restore is complete even if a replica lags.
-    return done{};
+  /// Verifies and writes each block in turn. The partitions reject requests from the manifest until
+  /// the end of the file has been verified.
+  result<restore_report> run() {
+    const auto size = read_file(file_, {std::bind_front(&restore_run::begin, this),
+                                        std::bind_front(&restore_run::on_records, this)});
+    auto outcome = size ? end() : size.error();
+    if (outcome) return restore_report{content_, *size};
+    return failure{outcome.error().code,
+                   has_begun_ ? "the restore was interrupted: " + outcome.error().text +
+                                    "; the cluster rejects requests until you run the restore again"
+                              : outcome.error().text + "; nothing was changed"};
   }
 
  private:
+  status begin(const manifest& content) {
+    content_ = content;
+    const auto is_loaded = check_cluster();
+    if (!is_loaded) return is_loaded.error();
+    has_begun_ = true;
+    is_loaded_ = *is_loaded;
+    if (is_loaded_) return done{};
+    const auto begun = run_step(step::BEGIN);
+    return begun ? synchronize() : begun;
+  }
+
+  status on_records(message::BackupRecords::Reader records, const totals& progress) {
+    options_.on_progress(restore_phase::writing, progress);
+    const auto owned = check_ownership(options_.services, content_, records);
+    return owned && !is_loaded_ ? add_records(records) : owned;
+  }
+
+  status end() {
+    auto outcome = is_loaded_ ? status{done{}} : seal();
+    if (outcome) outcome = run_step(step::FINISH);
+    // The restore is complete even if a replica lags.
+    if (outcome) (void)synchronize_replicas(agents_, partitions_);
+    return outcome;
+  }
+
   /// Returns true if an earlier attempt has already loaded this backup.
   result<bool> check_cluster() {
     if (auto connected = agents_.connect(); !connected) return connected.error();
@@ -107,10 +135,8 @@ class restore_run {
     return retry([this] { return synchronize_replicas(agents_, partitions_); });
   }
 
-  status load() {
-    auto outcome = run_step(step::BEGIN);
-    if (outcome) outcome = synchronize();
-    if (outcome) outcome = write_records();
+  status seal() {
+    auto outcome = flush();
     if (outcome) outcome = synchronize();
     if (outcome) outcome = run_step(step::SEAL);
     return outcome ? synchronize() : outcome;
@@ -119,19 +145,6 @@ class restore_run {
   status run_step(step action) {
     return retry(
         [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
-  }
-
-  status write_records() {
-    const auto read = read_file(
-        file_, {[this](const manifest& again) -> status {
-                  if (again.backup_id == content_.backup_id) return done{};
-                  return failure{errc::corrupted, file_.name + " has changed during the restore"};
-                },
-                [this](message::BackupRecords::Reader records, const totals& progress) {
-                  options_.on_progress(restore_phase::writing, progress);
-                  return add_records(records);
-                }});
-    return read ? flush() : read.error();
   }
 
   /// Regroups the records of consecutive blocks into writes of the size that the nodes prefer.
@@ -176,8 +189,10 @@ class restore_run {
 
   const byte_source& file_;
   const restore_options& options_;
-  const manifest& content_;
   agent_client agents_;
+  manifest content_;
+  bool has_begun_ = false;
+  bool is_loaded_ = false;  ///< True if an earlier attempt has written all records.
   partition_set partitions_;
   partition_name batch_target_;
   std::string batch_;  ///< The encoded records of the next write.
@@ -195,11 +210,7 @@ result<restore_report> verify_backup(const byte_source& file, const restore_opti
              },
              [&](message::BackupRecords::Reader records, const totals& progress) -> status {
                options.on_progress(restore_phase::verifying, progress);
-               const std::string name = records.getService();
-               const auto owner = std::ranges::find(options.services, name, &service::name);
-               if (owner == options.services.end()) return done{};
-               return check_ownership(*owner, {records.getPartition(), content.partitions.at(name)},
-                                      text_of(records.getEncoded()));
+               return check_ownership(options.services, content, records);
              }});
   if (!size) return size.error();
   return restore_report{std::move(content), *size};
@@ -207,12 +218,9 @@ result<restore_report> verify_backup(const byte_source& file, const restore_opti
 
 result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
                                       const restore_options& options) {
-  auto verified = verify_backup(file, options);
-  if (!verified)
+  if (const auto verified = file.size ? verify_backup(file, options) : restore_report{}; !verified)
     return failure{verified.error().code, verified.error().text + "; nothing was changed"};
-  if (auto restored = restore_run{nodes, file, options, verified->content}.run(); !restored)
-    return restored.error();
-  return verified;
+  return restore_run{nodes, file, options}.run();
 }
 
 }  // namespace understudy::backup

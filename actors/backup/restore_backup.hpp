@@ -37,7 +37,7 @@ struct restore_report {
 result<restore_report> verify_backup(const byte_source& file, const restore_options& options);
 
 /// Restores `file` into the cluster, all of whose nodes must be reachable. The text of an error
-/// says whether the cluster is unchanged.
+/// says whether the cluster is unchanged. Only a stream is not verified before the first change.
 result<restore_report> restore_backup(const transport& nodes, const byte_source& file,
                                       const restore_options& options);
 

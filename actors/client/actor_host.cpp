@@ -2,6 +2,7 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <utility>
@@ -54,15 +55,20 @@ void actor_host::run_handler(std::uint64_t type, capnp::AnyPointer::Reader body,
   small_message_builder reply;
   invocation run{
       .key = {}, .body = body, .reply = reply, .actor = object_.get(), .complete = complete};
+  request_limits limits;
+  if (node().memory) limits.bytes_max = node().memory->request_bytes(limits.bytes_max);
+  request_budget budget{limits, &reply};
   try {
     require_known_fields(handler->request, body);
-    handler->run(run);
+    budget.run([&] { handler->run(run); });
     if (run.complete) complete(true, to_bytes(reply));
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
                                               handler->request, body);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
-    respond({is_bug ? outcome_kind::unknown : outcome_kind::rejected, cause.reason, cause.text});
+    // Unlike an entity, the object keeps what a stopped handler has changed.
+    respond({is_bug || budget.has_stopped() ? outcome_kind::unknown : outcome_kind::rejected,
+             cause.reason, cause.text});
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
   }
 }

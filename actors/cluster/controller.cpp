@@ -4,6 +4,9 @@
 
 #include "actors/client/service_client.hpp"
 #include "actors/cluster/controller_rules.hpp"
+#include "actors/cluster/move_watchdog.hpp"
+#include "actors/cluster/room_rules.hpp"
+#include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/cluster/view_codec.hpp"
 
@@ -26,6 +29,9 @@ constexpr duration idle_step_interval = std::chrono::milliseconds{500};
 constexpr duration step_delay = std::chrono::milliseconds{20};
 /// The maximum number of waiting commands, and of results that are kept for repeated commands.
 constexpr std::size_t controller_commands_max = 256;
+/// The interval between two requests for a node's room, and the longest wait for the first reply.
+constexpr duration room_poll_interval = std::chrono::seconds{1};
+constexpr std::size_t noticed_moves_max = 3;
 
 capnp::Data::Reader as_capnp_data(std::string_view bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
@@ -39,6 +45,7 @@ class controller final : public node_actor {
 
   void on_exit() override {
     client_.reset();
+    node().notices->replace(name(), {});
     node_actor::on_exit();
   }
 
@@ -58,11 +65,10 @@ class controller final : public node_actor {
     table.add(on<message::MoveReports>(
         [this](auto batch, from_type from) { record_reports(batch, from.node); }));
     tick();
-    return serve(std::move(table), {[this](const node_status_changed& change) {
-                   if (change.state != node_state::alive) return (void)alive_.erase(change.node);
-                   alive_.insert(change.node);
-                   absent_since_.erase(change.node);
-                 }});
+    request_room(node().id, true);
+    poll_rooms();
+    return serve(std::move(table),
+                 {[this](const node_status_changed& change) { on_node_status(change); }});
   }
 
  private:
@@ -86,6 +92,34 @@ class controller final : public node_actor {
   }
 
   // -- Input
+
+  void on_node_status(const node_status_changed& change) {
+    room_.nodes->erase(change.node);
+    if (change.state != node_state::alive) return (void)alive_.erase(change.node);
+    alive_.insert(change.node);
+    absent_since_.erase(change.node);
+    request_room(change.node, true);
+  }
+
+  /// The steps wait for a node's first reply, because the planner would pass over the node.
+  void request_room(node_id of, bool is_first) {
+    awaited_rooms_ += is_first;
+    ask<message::RoomRequest, message::NodeRoom>(
+        {of, view_agent_key()}, room_poll_interval, [](auto) {},
+        [this, of, is_first](const auto& reply) {
+          if (reply) (*room_.nodes)[of] = read_room((*reply).body);
+          if (is_first && --awaited_rooms_ == 0) schedule_step();
+        });
+  }
+
+  void poll_rooms() {
+    after(room_poll_interval, [this] {
+      if (state_) loss_warning_ = loss_warning(state_->view, absent_nodes(state_->view), room_);
+      request_room(node().id, false);
+      for (const auto each : alive_) request_room(each, false);
+      poll_rooms();
+    });
+  }
 
   void enqueue(const frame& request, const understudy::sender& from) {
     const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
@@ -131,13 +165,18 @@ class controller final : public node_actor {
     if (!state_) return load();
     if (const auto local = node().view(); local->version > state_->view.version)
       return commit({as_committed(*local), state_->authority, state_->join_attempts});
+    if (awaited_rooms_ > 0) return;
     auto next = *state_;
     ++next.view.version;
     applied_ = std::exchange(waiting_, {});
     for (auto& each : applied_) apply(each, next);
     std::vector<move_report> reports;
     for (const auto& each : reports_) reports.push_back(each.second);
-    pause_reason_ = reconcile(next.view, reports, absent_nodes(next.view));
+    const auto stuck =
+        watchdog_.update(next.view, reports, room_, node().move_budget->bytes_per_second(), now());
+    room_.stuck_moves.clear();
+    for (const auto& each : stuck) room_.stuck_moves.insert(each.replica);
+    publish_notices(reconcile(next.view, reports, absent_nodes(next.view), room_), stuck);
     --next.view.version;
     if (next == *state_) return finish_step();
     ++next.view.version;
@@ -153,9 +192,10 @@ class controller final : public node_actor {
     auto changed = state;
     try {
       opened_frame opened{pending.request};
-      pending.outcome = apply_command(
-          changed, opened.body<message::ControllerRequest>().getCommand(),
-          {node().cluster, absent_nodes(state.view), node().cluster_time_ms(), pending.from.node});
+      pending.outcome =
+          apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
+                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
+                         pending.from.node, room_});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }
@@ -243,6 +283,25 @@ class controller final : public node_actor {
 
   // -- Output
 
+  void publish_notices(const plan& planned, const std::vector<stuck_move>& stuck) {
+    std::vector<notice> notices;
+    pause_reason_ = planned.pause_reason;
+    if (!planned.shortage.empty()) {
+      notices.push_back(
+          {"replicas cannot be rebuilt or moved: " + planned.shortage, more_room_advice});
+      if (pause_reason_.empty()) pause_reason_ = planned.shortage + "; " + more_room_advice;
+    }
+    for (std::size_t i = 0; i < std::min(stuck.size(), noticed_moves_max); ++i)
+      notices.push_back(
+          {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
+    if (state_->view.are_moves_paused)
+      notices.push_back(
+          {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});
+    if (!loss_warning_.empty() && planned.shortage.empty())
+      notices.push_back({loss_warning_, more_room_advice, true});
+    node().notices->replace(name(), std::move(notices));
+  }
+
   /// Sends the view to its nodes, and to the nodes that it has removed from `previous`.
   void broadcast(const cluster_view& previous) const {
     const auto update = make_view_update(node().id, encode_view(state_->view));
@@ -279,6 +338,10 @@ class controller final : public node_actor {
   std::optional<cluster_metadata> state_;  ///< The committed state, or nullopt if it is unknown.
   bool step_scheduled_ = false;
   std::string pause_reason_;
+  cluster_room room_{.nodes = std::map<node_id, node_room>{}};
+  std::size_t awaited_rooms_ = 0;
+  std::string loss_warning_;
+  move_watchdog watchdog_;
 
   std::vector<command> waiting_;
   std::vector<command> applied_;  ///< The commands whose changes are being committed.
@@ -311,6 +374,8 @@ void write_report(const move_report& report, message::MoveReport::Builder to) {
   to.setDiskId(report.disk_id);
   to.setPercent(report.percent);
   to.setDetail(report.detail);
+  to.setProgress(report.progress);
+  to.setLastEpoch(report.last_epoch.value);
 }
 
 move_report read_report(message::MoveReport::Reader from) {
@@ -322,7 +387,9 @@ move_report read_report(message::MoveReport::Reader from) {
           .is_done = from.getIsDone(),
           .disk_id = from.getDiskId(),
           .percent = from.getPercent(),
-          .detail = std::string{from.getDetail()}.substr(0, detail_bytes_max)};
+          .detail = std::string{from.getDetail()}.substr(0, detail_bytes_max),
+          .progress = from.getProgress(),
+          .last_epoch = {from.getLastEpoch()}};
 }
 
 }  // namespace understudy::metadata

@@ -10,8 +10,9 @@
 /// If the metadata group has no view, or an older view than the local node, the controller commits
 /// the local view. That happens at the first start of a cluster and after a forced recovery.
 ///
-/// Receives MoveReports and ControllerRequest through the view agent. Sends ClusterCommandReply and
-/// ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of Redpanda.
+/// Receives MoveReports and ControllerRequest through the view agent. Sends ClusterCommandReply,
+/// RoomRequest and ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of
+/// Redpanda.
 
 #include <understudy/actor.hpp>
 

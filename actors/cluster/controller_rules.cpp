@@ -3,6 +3,7 @@
 #include "actors/cluster/join_rules.hpp"
 #include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/recovery_rules.hpp"
 #include "actors/cluster/settings_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
@@ -42,9 +43,21 @@ void start_move(cluster_view& view, const planned_move& move) {
   using action = planned_move::action;
   const auto next = move.what == action::move
                         ? begin_move(group.kind, row, move.add, move.remove, view.version)
+                    : move.what == action::drop ? drop_joining_node(row, move.remove, view.version)
                     : move.what == action::cancel ? cancel_move(group.kind, row, view.version)
                                                   : with_preferred(row, move.add, view.version);
   if (next) row = *next;
+  if (next && !move.add.is_none() && move.what == action::move) row.joining_memory = move.memory;
+}
+
+/// Pauses or resumes all moves. With `cancels`, also gives up the copies in progress.
+std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
+  view.are_moves_paused = is_paused;
+  for (auto& [name, group] : view.placements)
+    for (auto& row : group.partitions)
+      if (cancels && name != metadata_group_name && is_still_copying(group.kind, row))
+        row = cancel_move(group.kind, row, view.version).value_or(row);
+  return {};
 }
 
 }  // namespace
@@ -68,7 +81,12 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);
     case kind::ADD_TOKEN: return add_token(state, command.getAddToken(), context);
     case kind::REVOKE_TOKEN: return revoke_token(state.view, command.getRevokeToken());
-    case kind::REVOKE_NODE: return revoke_node(state.view, command.getRevokeNode());
+    case kind::REVOKE_NODE: return revoke_node(state.view, command.getRevokeNode(), context);
+    case kind::PAUSE_MOVES: return set_paused(state.view, true);
+    case kind::RESUME_MOVES: return set_paused(state.view, false);
+    case kind::CANCEL_MOVES: return set_paused(state.view, true, /*cancels=*/true);
+    case kind::RECOVER:
+      return apply_recovery(state.view, read_order(command.getRecover()), context.absent);
     case kind::RENEW_CERTIFICATE:
       return renew_certificate(state, command.getRenewCertificate(), context);
   }
@@ -77,13 +95,13 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
                  "upgrade all nodes first"};
 }
 
-std::string reconcile(cluster_view& view, const std::vector<move_report>& reports,
-                      const absences& absent) {
+plan reconcile(cluster_view& view, const std::vector<move_report>& reports, const absences& absent,
+               const cluster_room& room) {
   advance_moves(view, reports);
-  const auto planned = plan_moves(view, absent);
+  auto planned = plan_moves(view, absent, room);
   for (const auto& each : planned.moves) start_move(view, each);
   remove_departed_nodes(view, absent);
-  return planned.pause_reason;
+  return planned;
 }
 
 }  // namespace understudy::metadata

@@ -30,6 +30,7 @@ struct command_context {
   absences absent;           ///< The nodes that the controller does not hear.
   std::int64_t time_ms = 0;  ///< The cluster's wall-clock time.
   node_id sender;            ///< The node that has sent the command.
+  cluster_room room = {};
 };
 
 /// Applies `command` to `state`, whose view already has the version that a change will get.
@@ -40,8 +41,8 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
 
 /// Advances the moves in progress by `reports`, starts the moves that the planner proposes, and
 /// removes the nodes that have left. `view` already has the version that a change will get.
-/// @returns the planner's reason for not starting necessary moves, or an empty string.
-std::string reconcile(cluster_view& view, const std::vector<move_report>& reports,
-                      const absences& absent);
+/// @returns the plan, with the planner's reasons for not starting necessary moves.
+plan reconcile(cluster_view& view, const std::vector<move_report>& reports, const absences& absent,
+               const cluster_room& room = {});
 
 }  // namespace understudy::metadata

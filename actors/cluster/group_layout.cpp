@@ -8,6 +8,7 @@ namespace understudy::metadata {
 group_layout::group_layout(node_table& nodes, std::string_view name,
                            const cluster_view::placement& group)
     : nodes_(nodes),
+      name_(name),
       group_(group),
       has_user_data_(name != metadata_group_name && group.kind != group_kind::lease),
       has_leaders_(has_user_data_ && group.kind == group_kind::raft),
@@ -50,6 +51,7 @@ void group_layout::count(std::uint32_t partition, std::int64_t sign) {
 void group_layout::apply(const replica_change& change) {
   auto& replicas = replicas_[change.partition];
   count(change.partition, -1);
+  nodes_.room().book(size_of(change.partition), change.remove, change.add);
   auto position = std::ranges::find(replicas, change.remove);
   if (position != replicas.end()) position = replicas.erase(position);
   if (change.add != no_node) replicas.insert(position, change.add);
@@ -89,7 +91,7 @@ group_layout::violations group_layout::violations_of(node_index node, std::uint3
   return found;
 }
 
-bool group_layout::may_add(std::uint32_t partition, node_index node) const {
+bool group_layout::may_add(std::uint32_t partition, node_index node, room_demand demand) const {
   const auto& replicas = replicas_[partition];
   if (has_user_data_ && nodes_[node].is_witness) {
     // Every majority must include a replica that stores the records.
@@ -97,7 +99,8 @@ bool group_layout::may_add(std::uint32_t partition, node_index node) const {
     if (2 * std::ranges::count_if(replicas, is_witness) >= std::ssize(replicas)) return false;
   }
   return nodes_[node].is_available() && std::ranges::count(replicas, node) == 0 &&
-         !group_.partitions[partition].involves(nodes_[node].id);
+         !group_.partitions[partition].involves(nodes_[node].id) &&
+         (!has_user_data_ || nodes_.room().fits(node, size_of(partition), demand));
 }
 
 std::strong_ordering group_layout::compare_load(node_index left, int left_offset, node_index right,
@@ -115,7 +118,8 @@ std::strong_ordering group_layout::compare_load(node_index left, int left_offset
   return compare(a.total_replicas, b.total_replicas);
 }
 
-node_index group_layout::best_addition(std::uint32_t partition, node_index remove) const {
+node_index group_layout::best_addition(std::uint32_t partition, node_index remove,
+                                       room_demand demand) const {
   node_index best = no_node;
   violations best_violations;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
@@ -125,7 +129,7 @@ node_index group_layout::best_addition(std::uint32_t partition, node_index remov
     if (found.on_same_host > 0) continue;
     const bool is_better = best == no_node || found < best_violations ||
                            (found == best_violations && std::is_lt(compare_load(node, 1, best, 1)));
-    if (!is_better || !may_add(partition, node)) continue;
+    if (!is_better || !may_add(partition, node, demand)) continue;
     best = node;
     best_violations = found;
   }
@@ -175,6 +179,20 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
   return std::nullopt;
 }
 
+std::optional<replica_change> group_layout::find_relief(node_index source) const {
+  std::optional<replica_change> best;
+  for (const auto partition : partitions_of_[source]) {
+    if (is_frozen_[partition] ||
+        size_of(partition).data <= (best ? size_of(best->partition).data : 0))
+      continue;
+    const auto add = best_addition(partition, source, room_demand::ample);
+    if (add != no_node && !nodes_[add].is_witness &&
+        violations_of(add, partition, source) <= violations_of(source, partition, source))
+      best = {partition, add, source};
+  }
+  return best;
+}
+
 std::vector<bool> group_layout::zones_open_to(node_index source) const {
   const auto own_zone = nodes_[source].zone;
   std::vector<bool> is_open(nodes_.zone_count());
@@ -202,7 +220,7 @@ std::optional<replica_change> group_layout::find_change_from(
       if (is_frozen_[partition]) continue;
       const auto found = violations_of(target, partition, source);
       if (found.on_same_host == 0 && found <= violations_of(source, partition, source) &&
-          may_add(partition, target))
+          may_add(partition, target, room_demand::ample))
         return replica_change{partition, target, source};
     }
   }

@@ -27,13 +27,16 @@ struct replica_change {
 class group_layout {
  public:
   /// Counts the moves in progress as done. `nodes` and `group` must outlive the layout. The layout
-  /// keeps node_facts::total_replicas up to date.
+  /// keeps node_facts::total_replicas and the room table up to date.
   group_layout(node_table& nodes, std::string_view name, const cluster_view::placement& group);
 
   /// Returns true for the group of a service, and false for the metadata group and lease groups.
   bool has_user_data() const { return has_user_data_; }
   /// Returns the replicas of `partition` in the order of preference.
   const std::vector<node_index>& replicas(std::uint32_t partition) const;
+  replica_size size_of(std::uint32_t partition) const {
+    return nodes_.room().size_of(name_, partition);
+  }
   void apply(const replica_change& change);
   /// Makes the replica `change.add` the first replica of its partition.
   void prefer(const replica_change& change);
@@ -43,11 +46,14 @@ class group_layout {
 
   /// Returns the best available node to replace the replica `remove`, or to become a further
   /// replica if `remove` is no_node. Returns no_node if no node qualifies.
-  node_index best_addition(std::uint32_t partition, node_index remove) const;
+  node_index best_addition(std::uint32_t partition, node_index remove,
+                           room_demand demand = room_demand::enough) const;
   /// Returns the replicas of `partition`, starting with the replica that is needed least.
   std::vector<node_index> removal_order(std::uint32_t partition) const;
   /// Returns a replacement after which `partition` violates the placement rules less.
   std::optional<replica_change> find_rule_repair(std::uint32_t partition) const;
+  /// Returns a replacement of the largest replica of `source` that another node has ample room for.
+  std::optional<replica_change> find_relief(node_index source) const;
   /// Returns a replacement that lowers the imbalance, from the fullest node that has one.
   std::optional<replica_change> find_balancing_change() const;
   /// Returns a replica (`add`) that should lead `partition` in place of another (`remove`).
@@ -65,7 +71,7 @@ class group_layout {
 
   /// Returns the violations of `node` among the replicas of `partition` other than `without`.
   violations violations_of(node_index node, std::uint32_t partition, node_index without) const;
-  bool may_add(std::uint32_t partition, node_index node) const;
+  bool may_add(std::uint32_t partition, node_index node, room_demand demand) const;
   /// Compares the rise in imbalance by a replica on `left` and on `right`. An offset of 1 means a
   /// further replica, and an offset of -1 means the node's last replica.
   std::strong_ordering compare_load(node_index left, int left_offset, node_index right,
@@ -79,6 +85,7 @@ class group_layout {
   void count(std::uint32_t partition, std::int64_t sign);
 
   node_table& nodes_;
+  std::string name_;
   const cluster_view::placement& group_;
   bool has_user_data_;
   bool has_leaders_;  ///< True if election priorities apply to the group.

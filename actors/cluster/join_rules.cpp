@@ -1,6 +1,7 @@
 #include "actors/cluster/join_rules.hpp"
 
 #include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/room_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
@@ -218,6 +219,7 @@ result<std::string> join_node(cluster_metadata& state,
 
   const auto* known = state.view.find(node.id);
   node.membership = known != nullptr ? known->membership : node_membership::active;
+  node.joined_at = state.view.version;
   if (known != nullptr && known->name == node.name) {
     const auto attempt = state.join_attempts.find(node.id);
     const bool is_repeated = attempt != state.join_attempts.end() &&
@@ -225,6 +227,7 @@ result<std::string> join_node(cluster_metadata& state,
                              known->key_hash == node.key_hash;
     const auto allowed = check_replacement(node.name, *may_replace, uses_token, context.absent);
     if (!is_repeated && !allowed) return allowed.error();
+    if (is_repeated) node.joined_at = known->joined_at;
     if (known->is_witness != node.is_witness)
       return join_rejection("node " + node.name +
                             (known->is_witness ? " is a witness; pass --witness"
@@ -235,8 +238,16 @@ result<std::string> join_node(cluster_metadata& state,
     return fits.error();
   const auto replaced = known != nullptr ? *known : peer{};
   put_node(state.view, node, priority);
+  if (!replaced.name.empty() && replaced.joined_at != node.joined_at)
+    revoke_unannounced_keys(state.view, replaced, context);
   if (replaced.key_hash != node.key_hash || !uses_token) revoke_keys_of(state.view, replaced);
   if (const auto allowed = check_witnesses(state.view, node); !allowed) return allowed.error();
+  if (command.hasRoom() && node.joined_at == state.view.version)
+    if (auto shortage =
+            join_shortage(state.view, context.room, node.id, read_room(command.getRoom()));
+        !shortage.empty())
+      return join_rejection("node " + node.name + " is too small: " + shortage +
+                            "; give it more memory or a larger disk");
   std::erase_if(state.join_attempts,
                 [&](const auto& each) { return !state.view.find(each.first); });
   state.join_attempts[node.id] = command.getAttemptId();
@@ -258,6 +269,7 @@ result<std::string> update_node(cluster_metadata& state, message::ClusterNode::R
   next.key_hash = known->key_hash;
   next.missing_groups = known->missing_groups;
   next.is_witness = known->is_witness;
+  next.joined_at = known->joined_at;
   next.certified_hosts = known->certified_hosts;
   if (next.is_witness) next.host.clear();
   // The sender's current key is the last one. Its earlier keys stay valid until its removal.

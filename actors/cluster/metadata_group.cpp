@@ -65,6 +65,8 @@ node_ptr replica_context(const node_context& node) {
   context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
   context->metrics = std::make_shared<metrics>();
   context->memory = nullptr;
+  context->disk_space = nullptr;
+  context->move_budget = nullptr;
   context->telemetry = nullptr;
   return context;
 }

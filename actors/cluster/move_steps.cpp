@@ -1,5 +1,7 @@
 #include "actors/cluster/move_steps.hpp"
 
+#include "runtime/mutants.hpp"
+
 #include <algorithm>
 
 namespace understudy::metadata {
@@ -28,7 +30,8 @@ assignment without_move(assignment row) {
   row.joining.clear();
   row.leaving = {};
   row.previous.clear();
-  row.joining_disk = 0;
+  row.joining_disk = row.joining_memory = row.surviving_disk = 0;
+  row.is_reversal = false;
   return row;
 }
 
@@ -42,7 +45,34 @@ const move_report* completion_by(std::span<const move_report> reports, node_id n
 
 // -- Raft
 
-std::optional<assignment> advance_raft(assignment row, std::span<const move_report> reports) {
+/// Keeps the log with the highest last epoch, and then index. By Raft's election restriction, that
+/// log has every entry that any survivor has committed. A replica without a usable log, such as a
+/// witness, reports no disk id, and starts empty.
+std::optional<assignment> keep_best_log(assignment row, std::span<const move_report> reports,
+                                        std::uint64_t version) {
+  const move_report* best = nullptr;
+  for (const auto node : row.replicas) {
+    const auto* own = completion_by(reports, node);
+    if (own == nullptr) return std::nullopt;
+    if (own->disk_id == 0)
+      row.added_at[node] = version;
+    else if (best == nullptr || (std::pair{own->last_epoch, own->progress} >
+                                     std::pair{best->last_epoch, best->progress} &&
+                                 !mutant(bug::recovery_keeps_any_log)))
+      best = own;
+  }
+  if (best == nullptr) return std::nullopt;
+  row.step = move_step::switching;
+  row.previous = {best->node};
+  row.joining = row.replicas;
+  std::erase(row.joining, best->node);
+  row.surviving_disk = best->disk_id;
+  return row;
+}
+
+std::optional<assignment> advance_raft(assignment row, std::span<const move_report> reports,
+                                       std::uint64_t version) {
+  if (row.step == move_step::frozen) return keep_best_log(std::move(row), reports, version);
   if (!row.is_moving() || completion_by(reports, {}) == nullptr) return std::nullopt;
   row.retiring.clear();
   row.is_bootstrapped = true;
@@ -54,6 +84,7 @@ assignment cancel_raft(assignment row) {
   std::swap(row.replicas, row.previous);
   std::swap(row.joining, row.retiring);
   row.leaving = row.retiring.empty() ? node_id{} : row.retiring.front();
+  row.is_reversal = !row.is_reversal;
   return row;
 }
 
@@ -148,16 +179,30 @@ std::optional<assignment> begin_move(group_kind kind, const assignment& current,
 std::optional<assignment> advance_move(group_kind kind, const assignment& current,
                                        std::span<const move_report> reports,
                                        std::uint64_t version) {
-  auto next = kind == group_kind::raft           ? advance_raft(current, reports)
+  auto next = kind == group_kind::raft           ? advance_raft(current, reports, version)
               : kind == group_kind::multi_writer ? advance_multi_writer(current, reports)
                                                  : advance_lease(current, reports);
   if (!next) return std::nullopt;
   return with_version(std::move(*next), version);
 }
 
+bool is_still_copying(group_kind kind, const assignment& current) {
+  if (kind != group_kind::raft) return current.step == move_step::copying;
+  return !current.joining.empty() && !current.is_reversal && current.surviving_disk == 0;
+}
+
+std::optional<assignment> drop_joining_node(assignment current, node_id node,
+                                            std::uint64_t version) {
+  if (current.replicas.size() == 1) return std::nullopt;
+  std::erase(current.joining, node);
+  std::erase(current.replicas, node);
+  current.retiring.push_back(node);
+  return with_version(std::move(current), version);
+}
+
 std::optional<assignment> cancel_move(group_kind kind, const assignment& current,
                                       std::uint64_t version) {
-  if (!current.is_moving()) return std::nullopt;
+  if (!current.is_moving() || current.step == move_step::frozen) return std::nullopt;
   auto next = kind == group_kind::raft           ? cancel_raft(current)
               : kind == group_kind::multi_writer ? cancel_multi_writer(current)
                                                  : cancel_lease(current, version);

@@ -25,6 +25,10 @@
 /// remains retiring until it reports that a majority of the replicas has all its entries (the step
 /// "Hand over" in move_participant.cpp). Only then does the assignment drop a, which may now delete
 /// its data.
+///
+/// A forced recovery puts a Raft group into the step `frozen` (recovery_rules.hpp). Once each
+/// replica has reported its log, the step `switching` leads from the replica with the best log to
+/// all of them.
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -44,6 +48,15 @@ std::optional<assignment> begin_move(group_kind kind, const assignment& current,
 /// Takes the next step if `reports`, which are all about `current.version`, allow that.
 std::optional<assignment> advance_move(group_kind kind, const assignment& current,
                                        std::span<const move_report> reports, std::uint64_t version);
+
+/// Returns true if `current` is a move that the planner has started, and whose cancellation would
+/// spare the joining node the copy.
+bool is_still_copying(group_kind kind, const assignment& current);
+
+/// Lets a Raft move end without its joining node `node`, for a move that has no way back. Returns
+/// nullopt if `node` is the only replica.
+std::optional<assignment> drop_joining_node(assignment current, node_id node,
+                                            std::uint64_t version);
 
 /// Gives up the move in progress. Some nodes may have acted on the move already, so a cancellation
 /// is a newer assignment, never a return to an older version. The result has the replicas from

@@ -132,25 +132,56 @@ class node_announcer final : public node_actor {
     const auto& stored = node().settings->repair();
     if (stored.is_empty() || has_finished_repair_) return;
     const auto pending = stored.pending_in(view);
+    audit_repair(users_repair_action_, stored.users, view.users, describe_users_change);
+    audit_repair(settings_repair_action_, stored.settings, view.settings, describe_settings_change);
     if (pending.is_empty()) return finish_repair(view);
-    if (!std::exchange(has_audited_repair_, true)) {
-      const auto repaired = pending.applied_to(view);
-      const auto users = describe_users_change(view.users.text, repaired.users.text);
-      const auto settings = describe_settings_change(view.settings.text, repaired.settings.text);
-      audit_record{node(), "offline", "local",
-                   "repair " + users + (users.empty() || settings.empty() ? "" : ",") + settings}
-          .finish(audit_record::outcome::ok);
-    }
+    // The users go first and alone, so that refused settings cannot lock the operator out.
+    const bool is_users = !pending.users.text.empty();
     send(
-        "repair",
-        [&pending](message::ClusterCommand::Builder command) {
+        is_users ? "repair users" : "repair settings",
+        [&](message::ClusterCommand::Builder command) {
           auto shared = command.initUpdateShared();
+          if (is_users) return write_text(pending.users, shared.initUsers());
           write_text(pending.settings, shared.initSettings());
-          write_text(pending.users, shared.initUsers());
         },
         [this](const result<std::string>& reply) {
-          if (!reply)
-            report("cannot pass its offline repair to the cluster: " + reply.error().text);
+          // After a concurrent change, the next view ends the repair.
+          if (!reply && reply.error().text != concurrent_change_text)
+            drop_refused_repair(reply.error().text);
+        });
+  }
+
+  /// Audits the repair of one text: as `unknown` when only this node uses it, and again when the
+  /// cluster has decided. `action` is not empty between the two lines.
+  void audit_repair(std::string& action, const versioned_text& own, const versioned_text& current,
+                    decltype(describe_users_change)* describe) const {
+    if (own.text.empty()) return;
+    if (own.text == current.text)
+      return audit(std::exchange(action, {}), audit_record::outcome::ok);
+    if (own.version != current.version)
+      return audit(std::exchange(action, {}), audit_record::outcome::failed);
+    if (!action.empty()) return;
+    action = "repair " + describe(current.text, own.text);
+    audit(action, audit_record::outcome::unknown);
+  }
+
+  void audit(const std::string& action, audit_record::outcome outcome) const {
+    if (!action.empty()) audit_record{node(), "offline", "local", action}.finish(outcome);
+  }
+
+  /// Deletes the repair and starts the node again, because some settings change only at a start.
+  void drop_refused_repair(const std::string& reason) {
+    has_finished_repair_ = true;
+    audit(users_repair_action_, audit_record::outcome::failed);
+    audit(settings_repair_action_, audit_record::outcome::failed);
+    report("has dropped its offline repair, which the cluster refuses: " + reason);
+    run_job(
+        lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
+        [this](const status& removed) {
+          if (removed && node().settings->start_again) return node().settings->start_again();
+          report(
+              "still uses the refused repair; stop the node, delete any file `repair` in its data "
+              "directory, and start it");
         });
   }
 
@@ -259,7 +290,8 @@ class node_announcer final : public node_actor {
   std::shared_ptr<const cluster_config> cluster_;
   node_config local_;
   bool has_compared_files_ = false;
-  bool has_audited_repair_ = false;
+  std::string users_repair_action_;  ///< See audit_repair().
+  std::string settings_repair_action_;
   bool has_finished_repair_ = false;
   bool is_sending_ = false;
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.

@@ -1,9 +1,12 @@
 #include "actors/cluster/node_rules.hpp"
 
+#include "actors/cluster/room_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
+#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/net/tls/tls_credentials.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -73,7 +76,8 @@ std::string departure_problem(const cluster_view& view, const peer& node,
     if (group.kind != group_kind::raft || name == metadata_group_name) continue;
     if (auto problem = leadership_problem(view, name, remaining); !problem.empty()) return problem;
   }
-  return {};
+  const auto shortage = departure_shortage(view, context.absent, context.room, node.id);
+  return shortage.empty() ? shortage : shortage + "; " + more_room_advice;
 }
 
 bool depends_on(const assignment& current, node_id node) {
@@ -126,7 +130,8 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
     node->membership = next;
   // A node that runs needs its key to hand over its replicas. A silent node may be in other hands.
   if (next == node_membership::leaving && context.absent.contains(node->id))
-    return revoke_node(view, name);
+    return revoke_node(view, name, context);
+  if (next == node_membership::leaving) revoke_unannounced_keys(view, *node, context);
   return std::string{};
 }
 
@@ -154,22 +159,35 @@ void revoke_keys_of(cluster_view& view, const peer& node) {
   constexpr std::size_t revoked_keys_max = 1024;
   for (auto& token : view.tokens)
     token.is_revoked |= std::ranges::count(token.admitted_keys, node.key_hash) > 0;
-  for (const auto& key : node.file_keys) {
+  auto keys = node.file_keys;
+  if (!node.key_hash.empty()) keys.push_back(node.key_hash);
+  for (const auto& key : keys) {
     const bool is_in_use = std::ranges::any_of(view.nodes, [&key](const peer& each) {
       return std::ranges::count(each.file_keys, key) > 0;
     });
     if (!is_in_use && view.accepts_key(key, false)) view.revoked_keys.push_back(key);
-    if (view.revoked_keys.size() > revoked_keys_max)
-      view.revoked_keys.erase(view.revoked_keys.begin());
   }
+  while (view.revoked_keys.size() > revoked_keys_max)
+    view.revoked_keys.erase(view.revoked_keys.begin());
 }
 
-result<std::string> revoke_node(cluster_view& view, const std::string& name) {
+void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context) {
+  const bool uses_tls = std::ranges::any_of(view.nodes, [](const peer& each) {
+    return !each.file_keys.empty() || !each.key_hash.empty();
+  });
+  if (!uses_tls) return;
+  revoke_name(view, node_certificate_name(context.cluster, node.name), context.time_ms);
+  if (!node.certificate_name.empty()) revoke_name(view, node.certificate_name, context.time_ms);
+}
+
+result<std::string> revoke_node(cluster_view& view, const std::string& name,
+                                const command_context& context) {
   const auto node = std::ranges::find(view.nodes, name, &peer::name);
-  if (node == view.nodes.end()) return std::string{};
-  auto revoked = *node;
-  if (!node->key_hash.empty()) revoked.file_keys.push_back(node->key_hash);
-  node->file_keys.clear();
+  const bool is_member = node != view.nodes.end();
+  if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return std::string{};
+  const auto revoked = is_member ? *node : peer{node_id_of(name), name};
+  revoke_unannounced_keys(view, revoked, context);
+  if (is_member) node->file_keys.clear();
   revoke_keys_of(view, revoked);
   return std::string{};
 }
@@ -194,27 +212,27 @@ void remove_departed_nodes(cluster_view& view, const absences& absent) {
     return node == nullptr || (node->membership == node_membership::leaving &&
                                absent.contains(id) && absent.at(id) >= absence_ms_max);
   });
-  for (auto node = view.nodes.begin(); node != view.nodes.end();) {
-    const auto id = node->id;
-    const bool is_leaving = node->membership == node_membership::leaving;
-    const auto needs_node = [&view, id](const auto& group) {
+  for (const auto& node : std::vector{view.nodes}) {
+    const auto needs_node = [&view, &node](const auto& group) {
       return (!view.is_dropped(group.first) || mutant(bug::dropped_group_delays_removal)) &&
-             std::ranges::any_of(group.second.partitions,
-                                 [id](const assignment& each) { return depends_on(each, id); });
+             std::ranges::any_of(group.second.partitions, [&node](const assignment& each) {
+               return depends_on(each, node.id);
+             });
     };
-    if (!is_leaving || std::ranges::any_of(view.placements, needs_node)) {
-      ++node;
-      continue;
-    }
-    std::erase(view.removed_nodes, node->name);
-    view.removed_nodes.push_back(node->name);
-    if (view.removed_nodes.size() > cluster_nodes_max)
-      view.removed_nodes.erase(view.removed_nodes.begin());
-    view.priorities.erase(id);
-    const auto removed = *node;
-    node = view.nodes.erase(node);
-    revoke_keys_of(view, removed);
+    if (node.membership == node_membership::leaving &&
+        std::ranges::none_of(view.placements, needs_node))
+      erase_node(view, node);
   }
+}
+
+void erase_node(cluster_view& view, peer node) {
+  std::erase(view.removed_nodes, node.name);
+  view.removed_nodes.push_back(node.name);
+  if (view.removed_nodes.size() > cluster_nodes_max)
+    view.removed_nodes.erase(view.removed_nodes.begin());
+  view.priorities.erase(node.id);
+  std::erase_if(view.nodes, [&node](const peer& each) { return each.id == node.id; });
+  revoke_keys_of(view, node);
 }
 
 }  // namespace understudy::metadata

@@ -21,8 +21,13 @@ status set_replication_factor(const cluster_view& view, const std::string& name,
 /// Spares a key that a remaining node uses.
 void revoke_keys_of(cluster_view& view, const peer& node);
 
+/// Revokes the certificates that were issued for `node` until now, except for the keys that the
+/// nodes of `view` have announced (runtime/cluster/revoked_names.hpp). Does nothing without TLS.
+void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context);
+
 /// Revokes the keys of the node `name`, which stays in the view until it is removed or replaced.
-result<std::string> revoke_node(cluster_view& view, const std::string& name);
+result<std::string> revoke_node(cluster_view& view, const std::string& name,
+                                const command_context& context);
 
 /// Records the groups that the program of `node` does not run. Ignores groups without a placement.
 result<std::string> update_missing_groups(cluster_view& view, node_id node,
@@ -32,6 +37,9 @@ result<std::string> update_missing_groups(cluster_view& view, node_id node,
 /// no longer has to hand over its multi-writer entries. Dropped groups do not count, so their
 /// assignments may name nodes that the view lacks.
 void remove_departed_nodes(cluster_view& view, const absences& absent);
+
+/// Takes `node` out of the cluster, and revokes its keys. Leaves the assignments as they are.
+void erase_node(cluster_view& view, peer node);
 
 /// Returns why a group of `view` cannot run beside the view's witnesses, or an empty string.
 std::string witness_problem(const cluster_view& view);

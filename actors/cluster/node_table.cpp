@@ -6,7 +6,8 @@
 
 namespace understudy::metadata {
 
-node_table::node_table(const cluster_view& view, const absences& absent) {
+node_table::node_table(const cluster_view& view, const absences& absent, const cluster_room& room)
+    : room_(view, room) {
   std::map<std::string_view, std::size_t> hosts;
   std::map<std::string_view, std::size_t> zones;
   std::set<std::size_t> active;
@@ -41,6 +42,13 @@ node_table::node_table(const cluster_view& view, const absences& absent) {
 node_index node_table::index_of(node_id node) const {
   const auto found = indexes_.find(node);
   return found == indexes_.end() ? size() : found->second;
+}
+
+std::string node_table::describe(const room_shortage& shortage) const {
+  std::vector<node_index> candidates;
+  for (node_index node = 0; node < size(); ++node)
+    if (nodes_[node].is_available() && !nodes_[node].is_witness) candidates.push_back(node);
+  return room_.describe(shortage, std::move(candidates));
 }
 
 void node_table::add_to_total(node_index node, std::int64_t replicas) {

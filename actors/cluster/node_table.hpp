@@ -1,18 +1,13 @@
 #pragma once
 /// The planner's description of the nodes: state, failure domains and load, addressed by index.
 
-#include "actors/cluster/planner.hpp"
+#include "actors/cluster/room_table.hpp"
 
 #include <cstdint>
-#include <limits>
 #include <map>
 #include <vector>
 
 namespace understudy::metadata {
-
-/// The position of a node in cluster_view::nodes.
-using node_index = std::size_t;
-inline constexpr node_index no_node = std::numeric_limits<node_index>::max();
 
 struct node_facts {
   node_id id = {};
@@ -36,7 +31,8 @@ struct node_facts {
 
 class node_table {
  public:
-  node_table(const cluster_view& view, const absences& absent);
+  /// `view` must outlive the table.
+  node_table(const cluster_view& view, const absences& absent, const cluster_room& room = {});
 
   /// Returns the number of nodes in the view.
   std::size_t size() const { return nodes_.size() - 1; }
@@ -45,6 +41,9 @@ class node_table {
   node_index index_of(node_id node) const;
   const node_facts& operator[](node_index node) const { return nodes_[node]; }
   void add_to_total(node_index node, std::int64_t replicas);
+  room_table& room() { return room_; }
+  /// Describes `shortage` with the room of the nodes that may receive replicas.
+  std::string describe(const room_shortage& shortage) const;
 
   std::size_t zone_count() const { return zone_count_; }
   /// Returns true if the nodes are in one zone, and share no host.
@@ -55,6 +54,7 @@ class node_table {
   std::size_t usable_hosts() const { return usable_hosts_; }
 
  private:
+  room_table room_;
   std::vector<node_facts> nodes_;
   std::map<node_id, node_index> indexes_;
   std::size_t zone_count_ = 0;

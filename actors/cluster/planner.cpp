@@ -2,6 +2,7 @@
 
 #include "actors/cluster/group_layout.hpp"
 #include "actors/cluster/move_steps.hpp"
+#include "runtime/service/partition.hpp"
 
 #include <algorithm>
 #include <deque>
@@ -42,8 +43,11 @@ struct node_traffic {
 /// the data would be copied twice.
 class planning_round {
  public:
-  planning_round(const cluster_view& view, const absences& absent)
-      : view_(view), nodes_(view, absent), traffic_(nodes_.size() + 1) {
+  planning_round(const cluster_view& view, const absences& absent, const cluster_room& room)
+      : view_(view),
+        stuck_moves_(room.stuck_moves),
+        nodes_(view, absent, room),
+        traffic_(nodes_.size() + 1) {
     for (const auto& [name, placement] : view.placements)
       if (name == metadata_group_name)
         groups_.emplace_front(nodes_, name, placement);
@@ -57,10 +61,12 @@ class planning_round {
     for_each_partition(&planning_round::cancel_if_stuck);
     for_each_partition(&planning_round::repair);
     for_each_partition(&planning_round::drain);
+    if (!is_paused_) for_each_partition(&planning_round::resize);
+    if (shortage_.replicas > 0) plan_.shortage = nodes_.describe(shortage_);
     if (is_paused_) return std::move(plan_);
-    for_each_partition(&planning_round::resize);
     for (auto& group : groups_) freeze_degraded_partitions(group);
     for_each_partition(&planning_round::repair_rules);
+    for (auto& group : groups_) relieve_full_nodes(group);
     for (auto& group : groups_) balance_replicas(group);
     for_each_partition(&planning_round::balance_leaders);
     return std::move(plan_);
@@ -195,8 +201,10 @@ class planning_round {
       if (has_source) ++traffic_[change.remove].moves;
     }
     const auto& current = group.placement.partitions[change.partition];
-    plan_.moves.push_back({planned_move::action::move, group.name, change.partition,
-                           id_of(current, change.add), id_of(current, change.remove)});
+    plan_.moves.push_back(
+        {planned_move::action::move, group.name, change.partition, id_of(current, change.add),
+         id_of(current, change.remove),
+         static_cast<std::uint64_t>(group.layout.size_of(change.partition).memory)});
     return true;
   }
 
@@ -209,19 +217,41 @@ class planning_round {
     return node.is_lost || (is_urgent && node.absent_ms >= joining_absence_ms_max);
   }
 
+  /// Returns true if the present node `node` should not receive the partition after all.
+  bool is_unfit(const planned_group& group, node_id node, bool is_stuck) {
+    const auto index = nodes_.index_of(node);
+    return group.layout.has_user_data() && nodes_[index].is_present &&
+           (!nodes_[index].is_active() || (is_stuck && nodes_.room().is_overbooked(index)));
+  }
+
   void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
     const auto& current = group.placement.partitions[partition];
-    const auto is_given_up = [&](node_id node) { return has_given_up_on(current, facts_of(node)); };
+    if (current.joining.empty()) return;
+    const auto count = static_cast<std::uint32_t>(group.placement.partitions.size());
+    const bool is_stuck = stuck_moves_.contains(replica_key(group.name, {partition, count}));
+    const bool is_recovery = current.surviving_disk != 0;
+    const auto is_given_up = [&](node_id node) {
+      return has_given_up_on(current, facts_of(node)) ||
+             ((is_recovery ? is_stuck : is_still_copying(group.placement.kind, current)) &&
+              is_unfit(group, node, is_stuck));
+    };
     const auto joining = std::ranges::find_if(current.joining, is_given_up);
     if (joining == current.joining.end()) return;
+    // A move back would remove the other survivors of a recovery, or would add a removed node.
+    if (group.placement.kind == group_kind::raft &&
+        (is_recovery || (!current.leaving.is_none() && view_.find(current.leaving) == nullptr)))
+      return plan_.moves.push_back(
+          {planned_move::action::drop, group.name, partition, {}, *joining});
     const auto next = cancel_move(group.placement.kind, current, view_.version);
     if (!next) return;
     // A cancelled Raft move is a move back, which may wait for an absent node too. Suppose that d
     // replaces a, and both are absent. If d is not a voter yet, only the move back can finish. If a
     // has already been removed, only the move forward can finish. The planner cannot see the Raft
-    // log, so it tries each direction in turn, for `reversal_period_ms`.
+    // log, so it tries each direction in turn, for `reversal_period_ms`. The same holds if a is
+    // absent, and d is draining or has no room.
     for (const auto other : next->joining) {
-      if (facts_of(other).is_present) continue;
+      if (facts_of(other).is_present && !(current.is_reversal && is_unfit(group, other, true)))
+        continue;
       const auto absent_ms = std::max(facts_of(*joining).absent_ms, facts_of(other).absent_ms);
       if ((absent_ms / reversal_period_ms % 2 == 0) == (*joining < other)) return;
     }
@@ -266,11 +296,21 @@ class planning_round {
         (!is_active && (is_on_all_hosts(group) || others >= size_min(group)));
     if (is_dispensable && std::ranges::count(group.layout.removal_order(partition), node) > 0)
       return propose(group, {partition, no_node, node});
+    if (record_shortage(group, partition, node)) return false;
     if (!is_active || group.placement.replication_factor != 0)
       explain(
           group, partition,
           "has no reachable node to move to; join another node, or start the unreachable nodes");
     return false;
+  }
+
+  /// Returns true if only a lack of room has kept the partition from a node in place of `remove`.
+  bool record_shortage(planned_group& group, std::uint32_t partition, node_index remove) {
+    if (group.layout.best_addition(partition, remove, room_demand::ignored) == no_node)
+      return false;
+    shortage_.add(group.layout.size_of(partition));
+    group.layout.freeze(partition);
+    return true;
   }
 
   bool grow(planned_group& group, std::uint32_t partition) {
@@ -301,6 +341,8 @@ class planning_round {
     if (group.layout.is_frozen(partition)) return;
     const auto active = count_active(group, partition);
     if (group.layout.replicas(partition).size() < size_min(group)) {
+      if (group.layout.best_addition(partition, no_node) == no_node)
+        (void)record_shortage(group, partition, no_node);
       (void)grow(group, partition);
     } else if (active > size_max(group)) {
       for (const auto node : group.layout.removal_order(partition))
@@ -344,6 +386,15 @@ class planning_round {
     if (const auto change = group.layout.find_rule_repair(partition)) (void)propose(group, *change);
   }
 
+  void relieve_full_nodes(planned_group& group) {
+    for (node_index node = 0; node < nodes_.size(); ++node)
+      while (nodes_[node].is_available() && nodes_.room().is_nearly_full(node) && !is_saturated()) {
+        const auto change = group.layout.find_relief(node);
+        if (!change) break;
+        if (!propose(group, *change)) group.layout.freeze(change->partition);
+      }
+  }
+
   void balance_replicas(planned_group& group) {
     if (group.has_changes) return;  // The necessary moves may restore the balance by themselves.
     while (!is_saturated()) {
@@ -363,7 +414,9 @@ class planning_round {
   }
 
   const cluster_view& view_;
+  const std::set<actor_key>& stuck_moves_;
   node_table nodes_;
+  room_shortage shortage_;
   std::vector<node_traffic> traffic_;  ///< By node.
   std::deque<planned_group> groups_;   ///< The metadata group comes first.
   std::size_t deferred_ = 0;
@@ -373,8 +426,10 @@ class planning_round {
 
 }  // namespace
 
-plan plan_moves(const cluster_view& view, const absences& absent) {
-  return planning_round{view, absent}.run();
+plan plan_moves(const cluster_view& view, const absences& absent, const cluster_room& room) {
+  if (view.are_moves_paused)
+    return {.pause_reason = "an operator has paused all moves; run `nodes resume`"};
+  return planning_round{view, absent, room}.run();
 }
 
 }  // namespace understudy::metadata

@@ -2,7 +2,12 @@
 
 #include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/controller.hpp"
+#include "actors/cluster/move_steps.hpp"
+#include "actors/cluster/recovery_rules.hpp"
+#include "actors/cluster/room_reporter.hpp"
 #include "actors/partitions/partition_manager.hpp"
+#include "messages/text.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
@@ -15,6 +20,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/leader_follower.capnp.h"
+
 namespace understudy::metadata {
 
 namespace {
@@ -26,8 +33,11 @@ constexpr duration view_wait_max = std::chrono::seconds{2};
 class view_agent final : public node_actor {
  public:
   view_agent(caf::actor_config& config, node_ptr context,
-             std::shared_ptr<const cluster_config> cluster)
-      : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {}
+             std::shared_ptr<const cluster_config> cluster,
+             std::shared_ptr<const node_status_table> peers)
+      : node_actor(config, std::move(context)),
+        cluster_(std::move(cluster)),
+        peers_(std::move(peers)) {}
 
   const char* name() const override { return "view agent"; }
 
@@ -48,12 +58,12 @@ class view_agent final : public node_actor {
     if (!node().view()->is_provisional) store(node().view());
     node().leaders->subscribe(replica_key(metadata_group_name), handle());
     tick();
-    const auto to_controller = [this](const frame& f, from_type) { post(controller_, f); };
     dispatch_table table{{
         on<message::ViewRequest>(std::bind_front(&view_agent::on_view_request, this)),
         on<message::ViewUpdate>([this](auto update, from_type) { on_view_update(update); }),
-        on_frame<message::MoveReports>(to_controller),
-        on_frame<message::ControllerRequest>(to_controller),
+        on<message::RoomRequest>([this](auto, from_type from) { report_room(from); }),
+        on_frame<message::MoveReports>(std::bind_front(&view_agent::on_move_reports, this)),
+        on_frame<message::ControllerRequest>(std::bind_front(&view_agent::on_command, this)),
     }};
     return serve(std::move(table),
                  {[this](const newer_view_seen& seen) { request_view(seen.node); },
@@ -68,6 +78,7 @@ class view_agent final : public node_actor {
 
   void tick() {
     announce_missing_groups();
+    set_memory_aside(node());
     after(interval(), [this] { tick(); });
   }
 
@@ -75,6 +86,11 @@ class view_agent final : public node_actor {
     const auto view = node().view();
     if (const auto* members = view->find_assignment(metadata_group_name, 0))
       for (const auto member : members->involved_nodes()) (void)node().send(member, f);
+  }
+
+  void report_room(const understudy::sender& to) {
+    (void)send_frame<message::NodeRoom>(
+        to.reply_address(), {}, [this](auto out) { write_room(measure_room(node()), out); });
   }
 
   // -- Views
@@ -99,15 +115,19 @@ class view_agent final : public node_actor {
     if (!view)
       return node().ports.log->write(severity::error, "view_rejected",
                                      {{"reason", view.error().text}});
-    if (view->generation() == 0) return;
-    if (view->version <= std::max(received_version_, node().view()->version)) return;
-    received_version_ = view->version;
+    if (view->generation() > 0) accept_view(std::move(*view));
+  }
+
+  void accept_view(cluster_view view) {
+    const auto own = node().view();
+    if (view.version <= std::max(received_version_, own->version)) return;
+    received_version_ = view.version;
     // A full disk must not delay the removal of a user, so the settings do not wait for the file.
-    if (node().settings) node().settings->follow(*view);
-    if (view->find(node().id) != nullptr)
-      return store(std::make_shared<const cluster_view>(std::move(*view)));
+    if (node().settings) node().settings->follow(view);
+    if (view.find(node().id) != nullptr && !is_replaced_in(view, *own, node().id))
+      return store(std::make_shared<const cluster_view>(std::move(view)));
     // A node with a provisional view has never been a member, and must join with `run --join`.
-    if (!node().view()->is_provisional) stop_as_removed_node(node());
+    if (!own->is_provisional) stop_as_former_member(node());
   }
 
   /// Stores one view at a time. Of the views that arrive meanwhile, only the newest is stored.
@@ -130,13 +150,26 @@ class view_agent final : public node_actor {
       if (settings->start_again) return settings->start_again();
     }
     if (stored) change_view(node(), view);
-    if (!stored) {
-      received_version_ = 0;  // The next heartbeat of a peer repeats the attempt.
-      next_request_at_ = now() + std::chrono::seconds{1};
-      node().ports.log->write(severity::warning, "view_not_stored",
-                              {{"reason", stored.error().text}});
-    }
+    if (stored) node().notices->replace(name(), {});
+    if (!stored && view.version > node().view()->version) on_store_failed(stored.error());
     if (next_to_store_) store(std::exchange(next_to_store_, nullptr));
+  }
+
+  void on_store_failed(const failure& error) {
+    received_version_ = 0;  // The next heartbeat of a peer repeats the attempt.
+    next_request_at_ = now() + std::chrono::seconds{1};
+    node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
+    node().notices->replace(
+        name(),
+        {{node().name + " cannot store the cluster view, so its moves wait: " + error.text,
+          "free some space on the disk of " + node().name + ", or stop the node and remove it"}});
+    if (!controller_) return;
+    // A controller with an old view does not hear the nodes that have joined since.
+    const auto members = node().view()->replicas_of(metadata_group_name, 0);
+    const auto next = members[node().ports.random->next() % members.size()];
+    ask<message::TransferRequest, message::TransferReply>(
+        {node().id, replica_key(metadata_group_name)}, interval(),
+        [next](auto request) { request.setNode(next.value); }, [](const auto&) {});
   }
 
   void poll_versions(const await_view& wait, time_point deadline) {
@@ -161,6 +194,33 @@ class view_agent final : public node_actor {
     reports_.clear();
   }
 
+  /// While the metadata group is frozen, its first replica takes the controller's next step.
+  void on_move_reports(const frame& f, const understudy::sender& from) {
+    post(controller_, f);
+    const auto view = node().view();
+    const auto* row = view->find_assignment(metadata_group_name, 0);
+    if (row == nullptr || row->step != move_step::frozen || row->replicas.front() != node().id)
+      return;
+    opened_frame opened{f};
+    for (const auto each : opened.body<message::MoveReports>().getReports()) {
+      auto report = read_report(each);
+      report.node = from.node;
+      if (report.group != metadata_group_name || report.assignment_version != row->version ||
+          !row->has_replica(from.node))
+        continue;
+      std::erase_if(frozen_logs_, [&](const move_report& old) {
+        return old.node == from.node || old.assignment_version != row->version;
+      });
+      frozen_logs_.push_back(std::move(report));
+      if (auto thawed = advance_move(group_kind::raft, *row, frozen_logs_, view->version + 1)) {
+        auto next = *view;
+        ++next.version;
+        next.placements.find(metadata_group_name)->second.partitions.front() = std::move(*thawed);
+        return accept_view(std::move(next));
+      }
+    }
+  }
+
   /// Corrects the node's entry in the view if an upgrade or a rollback has changed the groups that
   /// this node runs, or if another node has added a group.
   void announce_missing_groups() {
@@ -179,6 +239,41 @@ class view_agent final : public node_actor {
 
   // -- Commands
 
+  void on_command(const frame& f, const understudy::sender& from) {
+    opened_frame opened{f};
+    const auto command = opened.body<message::ControllerRequest>().getCommand();
+    const auto order = command.isRecover() ? read_order(command.getRecover()) : recovery_order{};
+    if (!order.includes_metadata_group()) return post(controller_, f);
+    if (recovery_coordinator(*node().view(), order) != node().id) return;
+    const auto rejection = begin_generation(order);
+    // The sender repeats its request until the new view is stored.
+    if (rejection.empty() && node().view()->version == order.view_version) return;
+    (void)send_frame<message::ClusterCommandReply>(from.reply_address(), {}, [&](auto out) {
+      out.setRejection(rejection);
+      out.setView(data_of(encode_view(*node().view())));
+    });
+  }
+
+  /// Starts to store the view that carries out `order`. Returns the reason for a rejection, or an
+  /// empty string.
+  std::string begin_generation(const recovery_order& order) {
+    auto next = *node().view();
+    const auto generation = cluster_view{.version = order.view_version}.generation() + 1;
+    if (next.generation() == generation && recovered_version_ == order.view_version) return {};
+    if (next.version != order.view_version ||
+        (received_version_ > next.version && received_version_ != first_view_version(generation)))
+      return "nothing was changed: the cluster view has changed since the plan; repeat the command";
+    absences absent;
+    for (const auto& each : peers_->snapshot())
+      if (each.state != node_state::alive) absent[each.node] = 0;
+    next.version = first_view_version(generation);
+    if (const auto applied = apply_recovery(next, order, absent); !applied)
+      return applied.error().text;
+    recovered_version_ = order.view_version;
+    accept_view(std::move(next));
+    return {};
+  }
+
   /// Asks this node's own agent, which may run the controller, and repeats the request to all
   /// members of the metadata group until the controller replies.
   void submit(const std::shared_ptr<pending_command>& command) {
@@ -194,13 +289,20 @@ class view_agent final : public node_actor {
             return command->finish(failure{errc::invalid_config, rejection.cStr()});
           command->finish((*reply).body);
         });
-    repeat(request, command);
+    const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};
+    repeat(
+        request, command,
+        order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{});
   }
 
-  void repeat(const frame& request, const std::weak_ptr<pending_command>& command) {
+  /// Sends `request` to `coordinator` or, if that is none, to the metadata group.
+  void repeat(const frame& request, const std::weak_ptr<pending_command>& command,
+              node_id coordinator) {
     if (command.expired()) return;
-    send_to_metadata_group(request);
-    after(interval(), [this, request, command] { repeat(request, command); });
+    coordinator.is_none() ? send_to_metadata_group(request)
+                          : (void)node().send(coordinator, request);
+    after(interval(),
+          [this, request, command, coordinator] { repeat(request, command, coordinator); });
   }
 
   std::string describe_missing_controller() const {
@@ -227,7 +329,10 @@ class view_agent final : public node_actor {
   }
 
   std::shared_ptr<const cluster_config> cluster_;
-  std::uint64_t received_version_ = 0;  ///< The newest view that has arrived, stored or not.
+  std::shared_ptr<const node_status_table> peers_;
+  std::uint64_t recovered_version_ = 0;   ///< The view from which this node has begun a generation.
+  std::vector<move_report> frozen_logs_;  ///< The reports of the frozen metadata group.
+  std::uint64_t received_version_ = 0;    ///< The newest view that has arrived, stored or not.
   time_point next_request_at_{};
   bool is_storing_ = false;
   view_ptr next_to_store_;
@@ -240,8 +345,9 @@ class view_agent final : public node_actor {
 }  // namespace
 
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
-                            const std::shared_ptr<const cluster_config>& cluster) {
-  return system.spawn<view_agent>(node, cluster);
+                            const std::shared_ptr<const cluster_config>& cluster,
+                            std::shared_ptr<const node_status_table> peers) {
+  return system.spawn<view_agent>(node, cluster, std::move(peers));
 }
 
 }  // namespace understudy::metadata

@@ -3,22 +3,28 @@
 ///
 /// - Views: the agent receives committed views from the controller, or fetches a view from any peer
 ///   whose heartbeat announces a newer version. The agent stores a view, and only then passes the
-///   view to the partition manager. A node that the view names as removed stops permanently.
+///   view to the partition manager. A node that the view has removed or replaced stops permanently.
 /// - Settings: the agent passes the settings and users of each view to node_settings.
 /// - Reports and commands (runtime/node/controller_client.hpp): the agent sends them to the
 ///   agents of all members of the metadata group, and only the member with the controller reacts.
 /// - Upgrades: the agent tells the controller which groups of the view this node does not run.
+/// - Room: the agent reports the node's room to the controller (room_reporter.hpp).
+/// - Recovery: while the metadata group is being recovered, there is no controller. The agent then
+///   writes the two views that end this state (recovery_rules.hpp).
 /// - Controller: the agent runs the controller while the local replica leads the metadata group.
 ///
-/// Receives ViewRequest, ViewUpdate, MoveReports, ControllerRequest and
+/// Receives ViewRequest, ViewUpdate, RoomRequest, MoveReports, ControllerRequest and
 /// partition_leader. Invariants: the stored version never falls, and only committed views are sent.
 
 #include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 
+#include "runtime/cluster/node_status.hpp"
+
 namespace understudy::metadata {
 
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
-                            const std::shared_ptr<const cluster_config>& cluster);
+                            const std::shared_ptr<const cluster_config>& cluster,
+                            std::shared_ptr<const node_status_table> peers);
 
 }  // namespace understudy::metadata

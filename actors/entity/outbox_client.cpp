@@ -36,46 +36,56 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   auto request = body->initRoot<message::OutboxRequest>();
   request.setPartition(partition);
   fill(request);
-  auto on_outcome = [this, on_reply = std::move(on_reply),
-                     group = service + '/' + std::to_string(partition),
-                     is_scan = request.isRebuildIndex()](const call_outcome& result) {
-    if (result.kind != outcome_kind::done) {
-      // A scan is expected to fail while the local replica starts.
-      if (is_scan ? result.reason == message::Reason::FAILED ||
-                        result.reason == message::Reason::INTERNAL_ERROR
-                  : result.reason != message::Reason::STOPPING)
-        report_blocked(group + ": " + result.text, {});
-      return on_reply(nullptr);
-    }
-    const outbox_reply reply{result.reply};
-    for (const auto event : reply->getEvents())
-      relay_.node().ports.log->write(severity::event, event.cStr());
-    if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
-    on_reply(&reply);
-  };
+  auto on_outcome =
+      [this, on_reply = std::move(on_reply), group = service + '/' + std::to_string(partition),
+       is_scan = request.isRebuildIndex(),
+       kind = service + '/' + std::to_string(partition) + '/' +
+              std::to_string(static_cast<int>(request.which()))](const call_outcome& result) {
+        if (result.kind != outcome_kind::done) {
+          // A scan is expected to fail while the local replica starts.
+          if (is_scan ? result.reason == message::Reason::FAILED ||
+                            result.reason == message::Reason::INTERNAL_ERROR
+                      : result.reason != message::Reason::STOPPING)
+            report_blocked(group + ": " + result.text, {}, kind);
+          return on_reply(nullptr);
+        }
+        forget_failures(kind);
+        const outbox_reply reply{result.reply};
+        for (const auto event : reply->getEvents())
+          relay_.node().ports.log->write(severity::event, event.cStr());
+        if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
+        on_reply(&reply);
+      };
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
                              std::move(on_outcome), options});
 }
 
-void outbox_client::report_blocked(const std::string& reason, duration retry_delay) {
+void outbox_client::report_blocked(const std::string& reason, duration retry_delay,
+                                   const std::string& failed_request) {
   constexpr std::size_t reasons_max = 16;
-  if (!blocked_until_.contains(reason)) {
-    if (blocked_until_.size() == reasons_max) return;
+  if (!obstacles_.contains(reason)) {
+    if (obstacles_.size() == reasons_max) return;
     relay_.node().ports.log->write(severity::event,
                                    "messages of " + owner_.name() + " are waiting: " + reason);
     owner_.index.set_blocked(reason);
   }
-  blocked_until_[reason] =
-      relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2};
+  obstacles_[reason] = {
+      relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2},
+      failed_request};
+}
+
+void outbox_client::forget_failures(const std::string& request) {
+  const auto has_passed = [&](const auto& each) { return each.second.failed_request == request; };
+  if (std::erase_if(obstacles_, has_passed) > 0) expire_blocked();
 }
 
 void outbox_client::report_stuck(const std::string& symptom) {
-  if (blocked_until_.empty() || blocked_until_.contains(symptom)) report_blocked(symptom, {});
+  if (obstacles_.empty() || obstacles_.contains(symptom)) report_blocked(symptom, {});
 }
 
 void outbox_client::expire_blocked() {
-  std::erase_if(blocked_until_, [this](const auto& each) { return each.second <= relay_.now(); });
-  owner_.index.set_blocked(blocked_until_.empty() ? "" : blocked_until_.begin()->first);
+  std::erase_if(obstacles_, [this](const auto& each) { return each.second.until <= relay_.now(); });
+  owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->first);
 }
 
 }  // namespace understudy::entities

@@ -32,18 +32,27 @@ class outbox_client {
                  const request_filler& fill, reply_handler on_reply);
 
   /// Logs `reason` as an event, unless it was reported recently, and shows it in the node's status
-  /// until no retry has repeated it for a while. The next retry is due after `retry_delay`.
-  void report_blocked(const std::string& reason, duration retry_delay);
+  /// until no retry has repeated it for a while. The next retry is due after `retry_delay`. The
+  /// reason ends at once if a request of the kind `failed_request` succeeds.
+  void report_blocked(const std::string& reason, duration retry_delay,
+                      const std::string& failed_request = {});
   /// Reports `symptom` like report_blocked(), unless another obstacle already names a cause.
   void report_stuck(const std::string& symptom);
   /// Forgets the obstacles that were not repeated. Call once per second.
   void expire_blocked();
 
  private:
+  struct obstacle {
+    time_point until;
+    std::string failed_request;  ///< The partition and the action of the request, or empty.
+  };
+
+  void forget_failures(const std::string& request);
+
   node_actor& relay_;
   const hosted_service& owner_;
   gateway_client gateways_;
-  std::map<std::string, time_point> blocked_until_;
+  std::map<std::string, obstacle> obstacles_;  ///< By reason.
 };
 
 }  // namespace understudy::entities

@@ -6,6 +6,7 @@
 #include "actors/health/phi_accrual.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/disk_limit.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <algorithm>
@@ -22,6 +23,9 @@ using std::chrono::milliseconds;
 /// heartbeat must reach this phi value, and must exceed the scheduling delays of a loaded host.
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
+
+/// Twice the longest interval at which a node dials a peer that has just started.
+constexpr duration cut_link_delay_min = std::chrono::seconds{2};
 
 constexpr auto alive_metric = "understudy_node_alive";
 
@@ -64,8 +68,11 @@ class heartbeat_monitor final : public node_actor {
   void tick();
   void check_clocks(time_point time);
   void send_heartbeats();
-  void poll_memory();
-  void record_memory(const monitored_node& target, message::Heartbeat::Reader heartbeat);
+  void poll_resources();
+  std::vector<node_id> unheard_nodes() const;
+  void check_links(time_point time);
+  void forget_reports(node_id of);
+  void record_reports(const monitored_node& target, message::Heartbeat::Reader heartbeat);
   void discount_local_pause(time_point now);
   void check_liveness(monitored_node& target, time_point now);
   void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
@@ -96,6 +103,7 @@ class heartbeat_monitor final : public node_actor {
   metrics::counter local_pauses_;
   clock_skew_monitor skew_monitor_;
   time_point clock_check_due_;
+  time_point compaction_due_;
 };
 
 heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context,
@@ -134,6 +142,7 @@ void heartbeat_monitor::forget(const monitored_node& target) {
   const auto& other = target.identity;
   if (table_) table_->erase(other.id);
   if (node().memory) node().memory->on_peer_removed(other.id);
+  forget_reports(other.id);
   node().clocks->forget(other.id);
   node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
   node().ports.busy_heartbeat->set_incarnation(other.id, 0);
@@ -174,7 +183,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
             on_heartbeat(*other, heartbeat.getIncarnation());
             node().views->record_peer_version(from.node, heartbeat.getViewVersion());
             node().clocks->record(from.node, heartbeat.getWallMillis(), now());
-            record_memory(*other, heartbeat);
+            record_reports(*other, heartbeat);
           }),
       on<message::Leave>([this](message::Leave::Reader leave, const understudy::sender& from) {
         on_leave(from.node, leave.getIncarnation());
@@ -197,7 +206,8 @@ void heartbeat_monitor::tick() {
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
   follow_view();
-  poll_memory();
+  poll_resources();
+  check_links(time);
   send_heartbeats();
   if (time >= grace_until_)
     for (auto& target : nodes_) check_liveness(target, time);
@@ -220,6 +230,11 @@ void heartbeat_monitor::send_heartbeats() {
         builder.setWallMillis(node().ports.clock->wall_ms());
         if (const auto view = node().view(); view->generation() > 0)
           builder.setViewVersion(view->version);
+        if (node().disk_space) builder.setDiskRoom(node().disk_space->usage().room());
+        if (const auto unheard = unheard_nodes(); !unheard.empty()) {
+          auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
+          for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
+        }
         if (!node().memory) return;
         const auto report = node().memory->report();
         auto memory = builder.initMemory();
@@ -230,15 +245,60 @@ void heartbeat_monitor::send_heartbeats() {
   for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
 }
 
-void heartbeat_monitor::poll_memory() {
+std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
+  std::vector<node_id> unheard;
+  for (const auto& target : nodes_)
+    if (target.state != node_state::alive) unheard.push_back(target.identity.id);
+  return unheard;
+}
+
+void heartbeat_monitor::check_links(time_point time) {
+  node().links->record(node().id, unheard_nodes());
+  if (node().links->update(time,
+                           std::max<duration>(node().timing.heartbeat_timeout, cut_link_delay_min)))
+    post(node().registry->find(partition_manager_key()), conditions_changed{});
+}
+
+void heartbeat_monitor::poll_resources() {
+  if (const auto& disk = node().disk_space; disk && disk->poll())
+    node().ports.log->write(
+        severity::event,
+        "the disk of " + node().name +
+            (disk->is_exhausted()
+                 ? " is full except for its reserve of " +
+                       mebibytes_text(static_cast<std::uint64_t>(disk->usage().reserve())) +
+                       ": delete records, free some space, or add nodes"
+                 : " has space again"));
+  if (node().disk_space && node().disk_space->is_exhausted() && now() >= compaction_due_) {
+    compaction_due_ = now() + std::chrono::seconds{1};
+    post(node().registry->find(partition_manager_key()), conditions_changed{});
+  }
   if (!node().memory) return;
   if (const auto change = node().memory->poll(); !change.empty())
     node().ports.log->write(severity::event, change);
 }
 
-void heartbeat_monitor::record_memory(const monitored_node& target,
-                                      message::Heartbeat::Reader heartbeat) {
-  if (!node().memory || !heartbeat.hasMemory() || target.state != node_state::alive) return;
+void heartbeat_monitor::forget_reports(node_id of) {
+  node().links->forget(of);
+  if (node().disk_space) node().disk_space->forget_peer(of);
+}
+
+void heartbeat_monitor::record_reports(const monitored_node& target,
+                                       message::Heartbeat::Reader heartbeat) {
+  if (target.state != node_state::alive) return;
+  std::vector<node_id> unheard;
+  for (const auto each : heartbeat.getUnheard())
+    if (view_->find({each}) != nullptr && unheard.size() < view_->nodes.size())
+      unheard.push_back({each});
+  // A node with an older view may not know the nodes that have joined since.
+  for (const auto& each : view_->nodes)
+    if (each.joined_at > heartbeat.getViewVersion() && each.id != target.identity.id &&
+        std::ranges::count(unheard, each.id) == 0)
+      unheard.push_back(each.id);
+  node().links->record(target.identity.id, std::move(unheard));
+  if (node().disk_space)
+    node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
+  if (!node().memory || !heartbeat.hasMemory()) return;
   const auto memory = heartbeat.getMemory();
   node().memory->on_peer_report(
       target.identity.id, target.identity.name,
@@ -328,6 +388,7 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, std:
   target.reason = std::move(reason);
   target.version = ++last_version_;
   if (node().memory && state != node_state::alive) node().memory->on_peer_down(target.identity.id);
+  if (state != node_state::alive) forget_reports(target.identity.id);
   target.alive_gauge.set(state == node_state::alive ? 1 : 0);
   publish(target);
   node().ports.log->write(

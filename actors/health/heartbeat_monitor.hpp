@@ -11,6 +11,9 @@
 /// leaves the view is reported as suspected once, and then disappears from the status table, the
 /// wall clocks, the memory reports and the metrics.
 ///
+/// Heartbeats also carry the sender's room in memory and on disk, and the nodes that it does not
+/// hear, from which the monitor derives the cut links (link_table.hpp).
+///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.
 ///

@@ -221,7 +221,7 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
       reply.send(reason.empty()
                      ? http_status(200, "ready",
                                    readiness_warning(*node_, services_with_full_disk(view),
-                                                     lacks_metadata_majority(view)))
+                                                     metadata_problem(view)))
                      : http_error(503, reason + dial_errors_text(*node_)));
     });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);

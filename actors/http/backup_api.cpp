@@ -4,6 +4,7 @@
 
 #include "actors/backup/backup_agent.hpp"
 #include "actors/http/admin_responses.hpp"
+#include "runtime/node/audit.hpp"
 
 #include <capnp/serialize.h>
 
@@ -18,6 +19,21 @@ const char* audited_action(const std::string& body) {
   return action == step::PIN ? "backup" : action == step::BEGIN ? "restore" : nullptr;
 }
 
+/// Returns the result in the BackupReply `body`, whose HTTP status is always 200. A partial success
+/// is not `failed`, because the client has access to some partitions.
+audit_record::outcome audited_outcome(const std::string& body) {
+  using outcome = audit_record::outcome;
+  capnp::FlatArrayMessageReader reader{as_words(body)};
+  const auto reply = reader.getRoot<message::BackupReply>();
+  unsigned succeeded = 0, refused = 0;
+  for (const auto each : reply.getResults()) {
+    succeeded += !each.hasError();
+    refused += each.hasError() && !each.getIsTemporary();
+  }
+  if (reply.hasError() || refused == reply.getResults().size()) return outcome::failed;
+  return succeeded == reply.getResults().size() ? outcome::ok : outcome::unknown;
+}
+
 }  // namespace
 
 void handle_http_request(const node_context& node, http_request request, const http_access& access,
@@ -25,10 +41,13 @@ void handle_http_request(const node_context& node, http_request request, const h
   if (!access.allows(user_role::operate)) return reply.send(access.refuse("the role operate"));
   if (request.method != "POST")
     return reply.send(http_error(405, "use the commands `backup` and `restore`"));
-  if (const auto* action = audited_action(request.body)) access.audit(action, reply);
+  std::shared_ptr<audit_record> record;
+  if (const auto* action = audited_action(request.body))
+    record = std::make_shared<audit_record>(node, access.user_name(), request.peer, action);
   reply.set_fallback(step_timeout(node.timing), http_error(503, "the node is not serving"));
   post(node.registry->find(agent_key()),
-       backup_call{std::move(request.body), [reply](std::string body) {
+       backup_call{std::move(request.body), [reply, record](std::string body) {
+                     if (record) record->finish(audited_outcome(body));
                      reply.send({200, std::move(body), capnp_content_type});
                    }});
 } catch (const kj::Exception&) {

@@ -4,6 +4,7 @@
 #include "actors/status/cluster_health.hpp"
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
@@ -23,6 +24,16 @@ void send_command_reply(const http_reply& reply, std::uint64_t view_version,
                 out.setViewVersion(view_version);
                 write_names(behind, out.initBehind(static_cast<unsigned>(behind.size())));
               })});
+}
+
+void handle_recovery(const node_context& node, const http_request& request,
+                     const http_reply& reply) {
+  capnp::MallocMessageBuilder arena;
+  auto order = arena.initRoot<message::ClusterCommand::Recovery>();
+  if (auto parsed = from_json(request.body, order); !parsed)
+    return reply.send(http_error(400, parsed.error().text));
+  respond_with_command(
+      node, [&](auto command) { command.setRecover(order.asReader()); }, true, reply);
 }
 
 }  // namespace
@@ -57,12 +68,12 @@ void respond_with_command(const node_context& node,
 http_response describe_node_keys(const node_context& node) {
   const auto view = node.view();
   if (view->generation() == 0) return http_error(503, "the node has no cluster view yet");
+  const auto revoked = revoked_hashes(*view);
   std::vector<std::string> pinned;
   for (const auto& each : view->nodes)
     if (!each.key_hash.empty()) pinned.push_back(each.key_hash);
   return {200, make_json<message::NodeKeys>([&](auto out) {
-            write_names(view->revoked_keys,
-                        out.initRevoked(static_cast<unsigned>(view->revoked_keys.size())));
+            write_names(revoked, out.initRevoked(static_cast<unsigned>(revoked.size())));
             write_names(pinned, out.initPinned(static_cast<unsigned>(pinned.size())));
           })};
 }
@@ -89,13 +100,24 @@ void handle_node_command(const node_context& node, const http_request& request,
         http_failure(409, "rejected", "rejected",
                      "the nodes of this program are fixed; change the configuration file instead"));
   const auto target = request.path.substr(std::min(request.path.size(), nodes_path.size() + 1));
+  if (target == "recover") return handle_recovery(node, request, reply);
+  if (target == "pause" || target == "resume" || target == "cancel")
+    return respond_with_command(
+        node,
+        [&](message::ClusterCommand::Builder command) {
+          target == "pause"    ? command.setPauseMoves()
+          : target == "resume" ? command.setResumeMoves()
+                               : command.setCancelMoves();
+        },
+        true, reply);
   const auto slash = target.find('/');
   const auto name = target.substr(0, slash);
   const auto action = slash == std::string::npos ? "" : target.substr(slash + 1);
   if (name.empty() ||
       (action != "drain" && action != "undrain" && action != "remove" && action != "revoke"))
-    return reply.send(
-        http_error(404, "the path is /api/v1/nodes/NAME/drain, undrain, remove or revoke"));
+    return reply.send(http_error(404,
+                                 "the path is /api/v1/nodes/NAME/drain, undrain, remove or revoke, "
+                                 "or /api/v1/nodes/pause, resume or cancel"));
   if (action == "revoke" && !node.certificates)
     return reply.send(http_failure(409, "rejected", "rejected",
                                    "without TLS, nodes have no keys; use `nodes remove`"));
@@ -105,7 +127,8 @@ void handle_node_command(const node_context& node, const http_request& request,
     if (action == "drain") return command.setDrain(name);
     return action == "undrain" ? command.setUndrain(name) : command.setRemove(name);
   };
-  respond_with_command(node, fill, action == "revoke", reply);
+  const bool revokes_keys = node.certificates && (action == "revoke" || action == "remove");
+  respond_with_command(node, fill, revokes_keys, reply);
 }
 
 }  // namespace understudy

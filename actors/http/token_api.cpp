@@ -2,6 +2,7 @@
 
 #include "actors/http/admin_responses.hpp"
 #include "actors/http/nodes_api.hpp"
+#include "messages/text.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_validator.hpp"
@@ -115,7 +116,10 @@ void create_token(const node_context& node, const http_request& request, const h
         if (!added)
           return reply.send(http_error(added.error().code == errc::invalid_config ? 409 : 504,
                                        added.error().text));
-        const auto text = format_join_token({cluster, added->getText(), secret});
+        const auto view = decode_view(text_of(added->getView()));
+        if (!view) return reply.send(http_error(500, view.error().text));
+        const auto text =
+            format_join_token({cluster, added->getText(), secret, revoked_suffixes_of(*view)});
         reply.send({200,
                     make_json<message::TokenReply>([&](auto out) { out.setToken(text); }),
                     "application/json",

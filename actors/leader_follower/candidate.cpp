@@ -168,11 +168,10 @@ caf::behavior candidate(candidate_actor* self) {
     campaign(self);
   else
     campaign_after_lease(self);
-  return self->serve_role(
-      std::move(table), {.on_status = [self](message::ServiceStatus::Builder status) {
-        if (const auto reason = self->state.quorum_loss.reason(*self); !reason.empty())
-          status.setReason(reason);
-      }});
+  return self->serve_role(std::move(table),
+                          {.on_status = [self](message::ServiceStatus::Builder status) {
+                            self->state.quorum_loss.fill_status(*self, status);
+                          }});
 }
 
 }  // namespace understudy::raft

@@ -99,6 +99,15 @@ void track_catch_up(follower_actor* self, log_index leader_commit) {
   });
 }
 
+void record_leader_status(follower_actor* self, message::AppendRequest::Reader request) {
+  auto& store = self->store();
+  store.leader_cannot_commit = request.getCannotCommit();
+  if (!request.hasVoters()) return;
+  store.is_named_voter = false;
+  for (const auto each : request.getVoters())
+    if (each == self->node().id.value) store.is_named_voter = true;
+}
+
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
@@ -114,6 +123,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   }
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
+  record_leader_status(self, request);
   if (self->state.diverged || !witness::check_directory_kind(self, request.getWitness()) ||
       !rollback_detector::check_local_disk(self, request.getDurablePositions()))
     return;

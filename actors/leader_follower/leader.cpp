@@ -138,13 +138,6 @@ void discount_local_pause(leader_actor* self, duration pause) {
   s.transfer.discount_local_pause(pause);
 }
 
-std::set<node_id> recovering_voters(const leader_state& state) {
-  std::set<node_id> voters;
-  for (const auto& f : state.followers)
-    if (f.is_voter() && f.disk.is_recovering()) voters.insert(f.node);
-  return voters;
-}
-
 void schedule_heartbeat(leader_actor* self) {
   const duration interval = self->node().timing.leader_heartbeat;
   self->after(interval, [self, due = self->now() + interval] {
@@ -164,7 +157,8 @@ void schedule_heartbeat(leader_actor* self) {
       if (replicator::time_since_contact(self, f) > quorum_timeout) f.progress.reset_inflight();
     }
     s.conf_changes.erase_removed_followers(quorum_timeout);
-    s.quorum_loss.set_recovering(*self, recovering_voters(s));
+    s.quorum_loss.check_followers(self);
+    s.is_moving = replica_mover::is_moving(*self);
     snapshot_sender::tick(self, quorum_timeout);
     s.conf_changes.resume();
     replica_mover::advance(self);

@@ -55,6 +55,7 @@ struct leader_state {
 
   time_point started_at;
   log_index epoch_start_index;  ///< The index of the first entry that this leader appended.
+  bool is_moving = false;       ///< True if the assignment had a move at the last heartbeat.
   std::vector<tracked_follower> followers;
   heartbeat_rounds rounds;
 

@@ -351,19 +351,4 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
   return startup_recovery{node_ports, directory, limits, *engine}.run();
 }
 
-result<std::unique_ptr<replica_store>> load_store(const ports& node_ports,
-                                                  const std::string& directory, group_limits limits,
-                                                  const engine_ptr& engine) {
-  auto recovery = load_recovery_state(*node_ports.disk, recovery_state_file(directory));
-  if (!recovery && recovery.error().code != errc::not_found &&
-      recovery.error().code != errc::corrupted)
-    return recovery.error();
-  if (!recovery)
-    recovery = recovery_state{.kind = recovery_kind::recovering, .initial_members = {}};
-  limits.log.tail_state = unsynced_tail_of(*node_ports.disk, *recovery);
-  auto loaded = run_store_loader(node_ports, directory, limits, *engine);
-  if (loaded) (*loaded)->recovery = std::move(*recovery);
-  return loaded;
-}
-
 }  // namespace understudy::raft

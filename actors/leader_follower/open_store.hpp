@@ -22,12 +22,6 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const group_limits& limits = {},
                                                   const engine_ptr& engine = memory_engine());
 
-/// Opens the store like open_store(), but neither sets corrupted files aside nor writes the
-/// recovery state. A replica without a readable recovery state counts as recovering.
-result<std::unique_ptr<replica_store>> load_store(const ports& node_ports,
-                                                  const std::string& directory, group_limits limits,
-                                                  const engine_ptr& engine);
-
 /// Returns the snapshot directory next to the log: "lists/log" -> "lists/snapshots".
 std::string snapshot_directory(const std::string& log_directory);
 /// Returns the directory in which a disk-based engine stores records: "lists/log" ->

@@ -2,6 +2,8 @@
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/membership/move_rules.hpp"
+#include "actors/leader_follower/recovery/frozen.hpp"
+#include "actors/replica/leader_tracker.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -61,6 +63,7 @@ role_base::role_base(caf::actor_config& config, role_args args, role kind)
       store_(std::move(*args_.store)) {
   ensure(store_ != nullptr);
   store_->configurations.set_initial(initial_configuration(node(), *group_, store_->recovery));
+  if (!store_->leaderless_since) store_->leaderless_since = now();
   start_inspection(*this);
 }
 
@@ -85,7 +88,10 @@ bool role_base::is_retired() const {
 }
 
 bool role_base::is_joining() const {
-  if (store_->recovery.counts_for_quorum() && configuration().is_voter(node().id)) return false;
+  if (store_->recovery.counts_for_quorum()
+          ? configuration().is_voter(node().id)
+          : store_->is_named_voter.value_or(false) && !mutant(bug::moving_voter_always_ready))
+    return false;
   const auto assigned = group_->current_assignment();
   return assigned && rules::is_joining(*assigned, node().id);
 }
@@ -166,7 +172,25 @@ void role_base::finish_when_idle() {
   hand_over(local_message{std::move(ended)});
 }
 
+void role_base::publish_size() {
+  if (!node().disk_space || !store_->snapshots) return;
+  const auto& records = *store_->state;
+  const bool is_in_memory = store_->state->persistence() == nullptr;
+  const auto* snapshot = store_->snapshots->newest();
+  const auto stored = !is_in_memory ? records.bytes() : snapshot == nullptr ? 0 : snapshot->bytes;
+  node().disk_space->set_replica_size(group_->replica, records.bytes(),
+                                      is_in_memory ? records.size() : 0,
+                                      stored + log().disk_bytes());
+}
+
+void role_base::on_view_changed() {
+  if (role_ != role::frozen && must_freeze(*group_, *store_))
+    return transition_to(role::frozen, "an operator recovers the group");
+  maintain_state();
+}
+
 void role_base::maintain_state() {
+  publish_size();
   if (store_->snapshots) store_->snapshots->advance();
   // Free cleared records on a background thread, because freeing millions of records is slow.
   if (auto cleared = store_->state->release_cleared())
@@ -180,6 +204,9 @@ void role_base::announce_leader(node_id leader, std::string reason) {
   if (!leader.is_none()) {
     store_->last_leader_epoch = epoch();
     store_->vote_sync_latency = {};
+    store_->leaderless_since.reset();
+  } else if (!store_->leaderless_since) {
+    store_->leaderless_since = now();
   }
   post(supervisor(), leader_update{leader, epoch(), std::move(reason)});
 }
@@ -194,7 +221,9 @@ void role_base::attach_loss_journal() {
 }
 
 caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
-  if (store_->snapshots) store_->snapshots->attach(handle(), *store_, group_->limits);
+  if (store_->snapshots)
+    store_->snapshots->attach(handle(), *store_, group_->limits, node().disk_space);
+  publish_size();
   attach_loss_journal();
   store_->open_feed(shared_node(), *group_);
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
@@ -221,8 +250,9 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                   if (on_node_status) on_node_status(m);
                 },
                 [this](const export_snapshot& request) { run_export_step(request); },
-                [on_view_changed = std::move(hooks.on_view_changed)](const view_changed&) {
-                  if (on_view_changed) on_view_changed();
+                [this, hook = std::move(hooks.on_view_changed)](const view_changed&) {
+                  on_view_changed();
+                  if (hook && !is_ending()) hook();
                 },
                 [this, on_stop = std::move(hooks.on_stop)](stop_request) {
                   if (on_stop) return on_stop();
@@ -330,9 +360,15 @@ std::string role_base::describe_membership() const {
 }
 
 message::Role role_base::status_role() const {
+  if (role_ == role::frozen) return message::Role::FROZEN;
   if (is_joining()) return message::Role::JOINING;
+  if (role_ == role::candidate && !store_->recovery.counts_for_quorum())
+    return message::Role::RECOVERING;
   if (role_ != role::follower) return static_cast<message::Role>(role_);
-  if (is_retired()) return message::Role::RETIRING;
+  const bool is_cancelled_learner =
+      store_->is_named_voter == false && !store_->recovery.counts_for_quorum() &&
+      rules::is_retiring(group_->assignment_or_all_nodes(), node().id);
+  if (is_retired() || is_cancelled_learner) return message::Role::RETIRING;
   if (!store_->recovery.counts_for_quorum()) return message::Role::RECOVERING;
   return store_->recovery.witness ? message::Role::WITNESS : message::Role::FOLLOWER;
 }
@@ -349,6 +385,17 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
     status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
                                       store_->catch_up.target().value_or(log_index{}).value));
+  // A replica that does not vote has nothing to catch up on, once the leader has confirmed that.
+  if (status.getRole() == message::Role::JOINING)
+    status.setCaughtUp(store_->is_named_voter.has_value() || store_->recovery.counts_for_quorum());
+  if (role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit) {
+    status.setCannotCommit(true);
+    if (!status.hasReason()) status.setReason("the leader " + name_of(leader_) + " cannot commit");
+  }
+  status.setElecting(store_->leaderless_since &&
+                     now() - *store_->leaderless_since < election_grace(node().timing));
+  status.setLastEpoch(log().last_epoch().value);
+  status.setIncomplete(log().last_index() < store_->consistent_index);
   if (is_restore_marker(store_->state->get(restore_marker_key)))
     status.setReason(unfinished_restore_reason);
   status.setCommitIndex(store_->commit.value);

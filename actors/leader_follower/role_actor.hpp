@@ -153,6 +153,8 @@ class role_base : public supervised_role, public inspectable {
   void on_late_message(const local_message& msg) override;
   void finish_when_idle();
   void attach_loss_journal();
+  void publish_size();
+  void on_view_changed();
   void run_export_step(const export_snapshot& request);
   void fill_status(message::ServiceStatus::Builder status);
   /// Returns true if a move is adding this replica, which is not a voter yet.

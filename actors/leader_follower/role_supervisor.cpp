@@ -7,6 +7,7 @@
 #include "actors/leader_follower/membership/bootstrap.hpp"
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/reads/follower_reads.hpp"
+#include "actors/leader_follower/recovery/frozen.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -146,7 +147,9 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
   // restart.
   if (!fresh && !mutant(bug::lease_grant_lost_on_restart))
     (*store)->lease_granted_until = now() + node().timing.election_timeout_min;
-  start_role({.next = fresh ? role::bootstrap : role::follower,
+  start_role({.next = must_freeze(*group_, **store) ? role::frozen
+                      : fresh                       ? role::bootstrap
+                                                    : role::follower,
               .reason = "the node started",
               .pending = {},
               .store = std::make_shared<std::unique_ptr<replica_store>>(std::move(*store))});
@@ -158,6 +161,7 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
   caf::actor next;
   switch (previous.next) {
     case role::bootstrap: next = system().spawn<bootstrap_actor>(std::move(args), bootstrap); break;
+    case role::frozen: next = system().spawn<frozen_actor>(std::move(args), frozen); break;
     case role::follower: next = system().spawn<follower_actor>(std::move(args), follower); break;
     case role::candidate:
       elections_started_.add();
@@ -187,6 +191,7 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
   if (!ended.store) return fail("reopening the replica: " + ended.reason);
   if ((*ended.store)->is_superseded) return reopen(std::move(ended));
+  if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
   start_role(std::move(ended));
 }
 
@@ -210,6 +215,12 @@ void role_supervisor::close_store(std::unique_ptr<replica_store> store) {
 }
 
 void role_supervisor::on_leader_update(const leader_update& update) {
+  // The proxies learn why the leader cannot commit when they renew their subscriptions.
+  if (update.leader == node().id && update.leader == leader_.leader &&
+      update.epoch == leader_.epoch) {
+    leader_.reason = update.reason;
+    return;
+  }
   leader_ = update;
   update_leader_gauge(update.leader == node().id);
   if (!update.leader.is_none()) tracker_.reset(update.leader, update.epoch);

@@ -13,6 +13,8 @@
 ///       +--------------------------------+------------------------------+
 ///        another leader or newer epoch seen, quorum lost, leadership transferred
 ///
+/// A forced recovery interrupts any role with the role `frozen` (recovery/frozen.hpp).
+///
 /// Source: Raft thesis (Ongaro 2014), figure 3.3.
 
 #include "actors/replica/reporting.hpp"
@@ -29,7 +31,8 @@ enum class role : unsigned char {
   bootstrap = static_cast<unsigned char>(message::Role::BOOTSTRAP),
   follower = static_cast<unsigned char>(message::Role::FOLLOWER),
   candidate = static_cast<unsigned char>(message::Role::CANDIDATE),
-  leader = static_cast<unsigned char>(message::Role::LEADER)
+  leader = static_cast<unsigned char>(message::Role::LEADER),
+  frozen = static_cast<unsigned char>(message::Role::FROZEN)
 };
 inline std::string to_string(role r) {
   return std::string{role_name(static_cast<message::Role>(r))};
@@ -38,7 +41,9 @@ inline std::string to_string(role r) {
 /// Returns true if the role `to` may follow the role `from`. Independently of these transitions,
 /// any role may crash, after which the replica is reopened from disk.
 constexpr bool is_valid_transition(role from, role to) {
+  if (to == role::frozen) return true;
   switch (from) {
+    case role::frozen: return to == role::follower || to == role::bootstrap;
     case role::bootstrap: return to == role::follower;
     // A follower follows itself when the replica is reopened from a received snapshot.
     case role::follower: return to == role::candidate || to == role::follower;

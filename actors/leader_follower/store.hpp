@@ -62,6 +62,10 @@ struct replica_store {
   /// The last epoch (Raft term) in which this replica knew a leader. Each later epoch counts as a
   /// failed election and lengthens the election timeout.
   understudy::epoch last_leader_epoch;
+  std::optional<time_point> leaderless_since;  ///< Unset while the replica knows a leader.
+  /// Whether the leader counts this replica as a voter, if the leader has said so during a move.
+  std::optional<bool> is_named_voter;
+  bool leader_cannot_commit = false;  ///< See quorum_loss_detector::cannot_commit().
   /// Time taken to persist the latest vote. Reset when a leader becomes known.
   duration vote_sync_latency{};
   /// The epoch in which an operator chose this node as leader. Disables leader balancing for that

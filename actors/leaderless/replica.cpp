@@ -5,6 +5,7 @@
 #include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/scheduling/request_queue.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/disk_limit.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -95,10 +96,17 @@ class replica final : public node_actor {
     post(coordinator_, task_finished{task, has_more});
   }
 
+  /// Returns true if check_disks() rejects the writes that need a quorum.
+  bool is_majority_at_disk_reserve() const {
+    const auto& replicas = group_.replicas();
+    return node().disk_space &&
+           2 * node().disk_space->find_shortage(replicas, 0, false).size() >= replicas.size();
+  }
+
   void send_status(const report_status& command) {
     const auto fill = [&](message::ServiceStatus::Builder status) {
       core_->fill_status(status);
-      status.setPeerDisksFull(command.peer_disks_full);
+      status.setPeerDisksFull(command.peer_disks_full || is_majority_at_disk_reserve());
       if (core_->is_serving() && !command.rejection.empty()) {
         status.setRole(message::Role::REJECTING);
         return status.setReason(command.rejection);

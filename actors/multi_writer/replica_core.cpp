@@ -47,7 +47,8 @@ replica_core::replica_core(node_actor& self, const group& replica_group, events 
 replica_core::components::components(replica_core& core, std::unique_ptr<store> opened)
     : data(std::move(opened)),
       replication(core.self_, core.group_, *data),
-      compactor(*data, core.group_.limits, core.self_.node().ports.clock),
+      compactor(*data, core.group_.limits, core.self_.node().ports.clock,
+                core.self_.node().disk_space),
       feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
            core.group_.on_commit,
            std::make_unique<resolved_records>(core.self_.node(), core.group_, *data)),
@@ -170,7 +171,9 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
     return false;
   }
   // After a restore of all directories, no replica is initialized, although the logs have data.
-  const bool lacks_data = group_.existing && log.last_index().is_none();
+  // In a forced recovery, the operator has accepted that the survivors may have none.
+  const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
+  const bool lacks_data = group_.existing && !is_recovered && log.last_index().is_none();
   if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
     bootstrap();
   return false;
@@ -249,11 +252,14 @@ void replica_core::tick() {
   const auto& log = open_->data->log();
   open_->replication.tick();
   if (log.is_installing()) peers.clear_snapshot_offers();
-  open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
+  if (role() == replica_role::joining && self_.node().view()->are_moves_paused)
+    open_->fetcher.pause();
+  else
+    open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
   open_->provider.tick();
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();
-  if (!is_merging()) open_->move.tick();
+  if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());
   report_disk_and_metrics();
   events_.on_progress();
   track_catch_up();
@@ -302,6 +308,11 @@ std::string replica_core::catch_up_reason() const {
 
 void replica_core::report_disk_and_metrics() {
   const auto& node = self_.node();
+  const auto& records = open_->data->records();
+  if (node.disk_space)
+    node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
+                                      records.bytes(), records.size(),
+                                      open_->data->log().changes().disk_bytes());
   if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
       was_full != disk_full_)
     log_event("the disk of " + node.name +

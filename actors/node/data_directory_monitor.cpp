@@ -1,6 +1,6 @@
 #include "actors/node/data_directory_monitor.hpp"
 
-#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -25,20 +25,16 @@ class data_directory_monitor final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(data_directory_monitor_key());
     schedule_check();
-    if (const auto successor = node().identity->successor(); !successor.empty())
-      stop_node(former_member_text(node().name, successor));
-    return serve({}, {[this](const membership_ended& ended) { stop_node(ended.text); }});
+    return serve({}, {[this](const membership_ended&) { stop_node(); }});
   }
 
  private:
   /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
-  void stop_node(const std::string& text) {
+  void stop_node() {
     run_job(
         lane::bulk,
-        [text, disk = node().ports.disk] {
-          return set_recovery_mark(*disk, recovery_mark::former_member, text);
-        },
-        [this, text](const status&) { quit(permanent_failure(text)); });
+        [name = node().name, disk = node().ports.disk] { return mark_former_member(*disk, name); },
+        [this](const status&) { quit(permanent_failure(former_member_text(node().name))); });
   }
 
   void schedule_check() {
@@ -69,8 +65,7 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
   }
-  if (auto usable = check_recovery_marks(disk); !usable)
-    throw std::runtime_error{usable.error().text};
+  if (auto usable = check_membership(disk); !usable) throw std::runtime_error{usable.error().text};
   return system.spawn<data_directory_monitor>(node);
 }
 

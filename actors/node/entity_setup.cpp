@@ -75,6 +75,28 @@ void observe_commit(const commit_event& event) {
          entities::entities_changed{owner->name(), std::move(changed)});
 }
 
+void write_outbox(message::NodeStatus::Outbox::Builder out, const entities::outbox_status& work,
+                  std::int64_t now_ms) {
+  out.setMessages(work.messages);
+  out.setBytes(work.bytes);
+  out.setOldestMillis(work.age_ms(now_ms));
+  out.setTimers(work.timers);
+  out.setDeadLetters(work.dead_letters);
+}
+
+void write_partition_outboxes(message::NodeStatus::Outbox::Builder out,
+                              const entities::hosted_service& owner, std::int64_t now_ms) {
+  std::map<std::uint32_t, entities::outbox_status> busy;
+  for (std::uint32_t i = 0; i < owner.partitions; ++i)
+    if (auto work = owner.index.status(i); work.messages + work.timers + work.dead_letters > 0)
+      busy[i] = std::move(work);
+  auto list = out.initPerPartition(static_cast<unsigned>(busy.size()));
+  for (unsigned i = 0; const auto& [partition, work] : busy) {
+    list[i].setPartition(partition);
+    write_outbox(list[i++], work, now_ms);
+  }
+}
+
 }  // namespace
 
 void validate_entities(const app& application, const cluster_config& config) {
@@ -128,7 +150,8 @@ app attach_entities(const app& application, const cluster_config& config,
   return attached;
 }
 
-void add_entity_status(const node_context& node, message::NodeStatus::Builder status) {
+void add_entity_status(const node_context& node, message::NodeStatus::Builder status,
+                       bool per_partition) {
   if (!node.entity_host) return;
   const auto& services = node.entity_host->services();
   if (const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
@@ -137,15 +160,12 @@ void add_entity_status(const node_context& node, message::NodeStatus::Builder st
     unsigned position = 0;
     for (const auto& each : services) {
       if (!each.has_entities()) continue;
-      const auto total = each.index.status();
       auto out = outboxes[position++];
+      const auto total = each.index.status();
       out.setService(each.name());
-      out.setMessages(total.messages);
-      out.setBytes(total.bytes);
-      out.setOldestMillis(total.age_ms(node.cluster_time_ms()));
-      out.setTimers(total.timers);
-      out.setDeadLetters(total.dead_letters);
+      write_outbox(out, total, node.cluster_time_ms());
       if (!total.blocked.empty()) out.setBlocked(total.blocked);
+      if (per_partition) write_partition_outboxes(out, each, node.cluster_time_ms());
     }
   }
   if (const auto parked = node.entity_host->parked_tasks(); !parked.empty()) {

@@ -25,6 +25,7 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/node/disk_limit.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
@@ -235,7 +236,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "partitions",
        .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
        .drain_timeout = seconds{8}},
-      {.name = "view agent", .start = start_with(metadata::spawn_view_agent, node, complete)},
+      {.name = "view agent",
+       .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   const auto early = entity_children(node, plan);
@@ -358,10 +360,11 @@ node_program make_program(const app& application, const cluster_config& config,
   const node_plan shared{application, std::make_shared<const cluster_config>(config),
                          make_vip_manager, std::move(names), adjust_limits};
   return [shared](caf::actor_system& system, const node_ptr& node) {
-    if (auto published = metadata::publish_first_view(
-            *node, with_all_groups(*shared.config, shared.application, *node));
-        !published)
+    const auto complete = with_all_groups(*shared.config, shared.application, *node);
+    if (auto published = metadata::publish_first_view(*node, complete); !published)
       throw std::runtime_error{published.error().text};
+    node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
+                                                    disk_limit::log_reserve_of(complete));
     node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->application = attach_entities(shared.application, *shared.config, *node);

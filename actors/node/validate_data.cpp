@@ -1,7 +1,7 @@
 // Checks that the data directory of a node matches the configuration of the services.
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 
 namespace understudy {
 
@@ -25,7 +25,7 @@ status validate_service_data(const service_config& service, disk& data) {
 }
 
 status validate_data_directory(const cluster_config& config, disk& data) {
-  if (auto usable = check_recovery_marks(data); !usable) return usable;
+  if (auto usable = check_membership(data); !usable) return usable;
   for (const auto& service : config.services) {
     const auto valid = validate_service_data(service, data);
     if (!valid && valid.error().code == errc::corrupted)

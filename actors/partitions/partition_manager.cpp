@@ -8,6 +8,7 @@
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/disk_limit.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -102,6 +103,7 @@ class partition_manager final : public supervisor {
 
   local_handlers make_handlers() override {
     return {[this](const cluster_view& next) { adopt(next); },
+            [this](const conditions_changed&) { wake_replicas(); },
             [this](const hold_replica& request) { hold(request); },
             [this](const watch_view& request) { add_watcher(request.watcher); }};
   }
@@ -112,6 +114,14 @@ class partition_manager final : public supervisor {
     std::erase_if(watchers_, [](const caf::weak_actor_ptr& each) { return !each.lock(); });
     watchers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(watcher));
     post(watcher, view_changed{node().view()});
+  }
+
+  /// Makes idle replicas check whether another replica should lead, and free what space they can.
+  void wake_replicas() {
+    for (std::size_t i = 0; i < partitions_.size(); ++i)
+      if (partitions_[i].runs_replica() &&
+          partitions_[i].pattern == replication_pattern::leader_follower)
+        post(child_actor(i), view_changed{node().view()});
   }
 
   void adopt(const cluster_view& next) {
@@ -216,6 +226,8 @@ class partition_manager final : public supervisor {
     const bool ends_replica = partition.runs_replica() && wanted != *partition.started;
     partition.started = wanted;
     update_directory(index);
+    if (ends_replica && node().disk_space)
+      node().disk_space->erase_replica(replica_key(definition.name(), partition.id));
     if (ends_replica && definition.name() != metadata_group_name)
       report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;

@@ -115,6 +115,8 @@ class partition_proxy final : public node_actor {
       status.setCaughtUp(!is_waiting());
       status.setMembersCommitted(true);
       if (is_waiting()) return status.setReason(waiting_reason_);
+      if (const auto obstacle = tracker_.obstacle(); !obstacle.empty())
+        return status.setReason(obstacle);
       if (!tracker_.is_confirmed()) return;
       status.setLeader(node().name_of(notice.leader));
       status.setEpoch(notice.epoch.value);

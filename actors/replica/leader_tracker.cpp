@@ -51,7 +51,10 @@ std::vector<node_id> leader_tracker::assigned_nodes() const {
 // -- The subscription
 
 void leader_tracker::activate() {
-  if (!std::exchange(last_used_at_, self_.now())) ask_all();
+  if (std::exchange(last_used_at_, self_.now())) return;
+  // Clients that wait for a leader send nothing, so an outage outlasts short idle periods.
+  if (!leader_.is_none() || self_.now() - asked_at_ >= tracker_idle_after) led_at_ = self_.now();
+  ask_all();
 }
 
 void leader_tracker::reset(node_id leader, understudy::epoch epoch) {
@@ -116,9 +119,12 @@ void leader_tracker::on_notice(message::LeaderChanged::Reader notice, const send
     if (is_confirmed_ && from.epoch < epoch_) return;
     set_leader(named, from.epoch, /*may_have_crashed=*/true);
     is_confirmed_ = true;
+    led_at_ = self_.now();
+    reason_ = notice.getReason();
     return unanswered_since_.reset();
   }
-  if (named.is_none() && notice.hasReason()) reason_ = notice.getReason();
+  if (named.is_none() && notice.hasReason() && (!is_confirmed_ || from.node == leader_))
+    reason_ = notice.getReason();
   if (from.node == leader_) set_leader({}, epoch_, /*may_have_crashed=*/false);
   if (!named.is_none() && named != leader_ && named != self_.node().id &&
       hinted_.size() < tracker_hints_max && hinted_.insert(named).second)
@@ -146,6 +152,14 @@ void leader_tracker::set_leader(node_id leader, understudy::epoch epoch, bool ma
     reason_.clear();
   is_confirmed_ = !leader.is_none();
   on_change_(!crashed);
+}
+
+std::string leader_tracker::obstacle() const {
+  if (is_confirmed_) return reason_;
+  if (self_.now() - asked_at_ >= tracker_idle_after ||
+      asked_at_ - led_at_ < election_grace(self_.node().timing))
+    return {};
+  return reason_.empty() ? "no leader is known" : reason_;
 }
 
 leader_notice leader_tracker::notice(bool graceful) const {

@@ -24,6 +24,12 @@
 
 namespace understudy {
 
+/// Returns how long a node stays ready while a partition has no leader. Covers several elections,
+/// and the detection of a cut link.
+inline duration election_grace(const timing& timeouts) {
+  return 10 * timeouts.election_timeout_min + std::chrono::seconds{3};
+}
+
 class leader_tracker {
  public:
   /// `self` is registered under the partition's replica_key(). `on_change` runs after notice() has
@@ -53,6 +59,9 @@ class leader_tracker {
   bool is_confirmed() const { return is_confirmed_; }
   /// Returns the last known leader, or none with the reason.
   leader_notice notice(bool graceful) const;
+  /// Returns why the partition has served no request for several seconds, or an empty string. An
+  /// idle tracker knows of no obstacle.
+  std::string obstacle() const;
 
  private:
   std::vector<node_id> assigned_nodes() const;
@@ -73,8 +82,9 @@ class leader_tracker {
   /// The latest epoch whose leader was reported as crashed. Each leader is reported at most once,
   /// so that an unreliable link cannot make a request look like a poison request.
   understudy::epoch crashed_epoch_;
-  std::string reason_;                      ///< A replica's explanation for the lack of a leader.
-  std::optional<time_point> last_used_at_;  ///< Unset while the tracker is idle.
+  std::string reason_;   ///< Why there is no leader, or why the leader cannot commit.
+  time_point led_at_{};  ///< When a leader last answered, or the tracker became active.
+  std::optional<time_point> last_used_at_;      ///< Unset while the tracker is idle.
   std::optional<time_point> unanswered_since_;  ///< Set while the leader owes an answer.
   std::optional<time_point> next_tick_;
   time_point asked_at_{};

@@ -85,6 +85,7 @@ class admin_actor final : public node_actor {
                        node().view()};
     if (const auto group = next.services.extract(std::string{metadata_group_name}))
       next.metadata = group.mapped().begin()->second;
+    next.first_view_version = node().views->first_version();
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
   }

@@ -7,8 +7,7 @@
 ///   ServiceStatus replies. Concurrent queries share one result. The result omits replicas that do
 ///   not reply within 500 ms.
 /// - leader_transfer_command: the actor sends TransferRequest to the leader, and then waits until
-/// the
-///   node's leader_table names the target.
+///   the node's leader_table names the target.
 ///
 /// Each message carries a callback, which runs in the actor's context. If the actor exits first,
 /// the callback is destroyed without being called.
@@ -50,6 +49,7 @@ struct node_snapshot {
   view_ptr cluster = std::make_shared<const cluster_view>();  ///< The node's cluster view.
   /// The message::ServiceStatus of the local replica of the metadata group, if there is one.
   std::optional<frame> metadata = {};
+  std::uint64_t first_view_version = 0;  ///< See view_cell::first_version().
 };
 
 /// Requests a snapshot of the node's status.

@@ -3,6 +3,9 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 
 #include <algorithm>
+#include <array>
+#include <map>
+#include <utility>
 
 namespace understudy {
 
@@ -129,11 +132,16 @@ class partition_assessor {
     add_lag();
     count_replicas();
     health_.needed = service_.quorum_of(health_.voters);
+    health_.is_frozen = row != nullptr && (row->step == move_step::frozen ||
+                                           (row->surviving_disk != 0 && !health_.leader));
+    health_.cannot_commit =
+        health_.leader && reports_[*health_.leader] && reports_[*health_.leader]->getCannotCommit();
     // Without a quorum, a holder still serves until its lease expires.
-    if ((health_.serving < health_.needed && !service_.has_holder()) || !has_executor()) {
+    if ((health_.serving < health_.needed && !service_.has_holder()) || !has_executor() ||
+        health_.cannot_commit) {
       health_.level = health_level::unavailable;
+      find_reason();
       health_.leader.reset();
-      health_.reason = first_reason();
     }
     return std::move(health_);
   }
@@ -224,6 +232,8 @@ class partition_assessor {
         auto& replica = health_.replicas[*at];
         replica.lag_entries = std::max(replica.lag_entries, follower.getLagEntries());
         replica.is_behind |= follower.getLagMillis() >= lagging_ms;
+        // The follower's own report is more current.
+        replica.is_recovering |= follower.getRecovering() && !is_working_role(replica.role);
       }
     }
   }
@@ -232,9 +242,14 @@ class partition_assessor {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
       const bool works = is_working_role(replica.role);
-      replica.is_behind = replica.is_member && !replica.is_moving && nodes_[i].status &&
-                          (replica.is_behind || !works);
-      if (is_voter_[i] && is_reachable(i) &&
+      const bool has_lost_data =
+          replica.role == message::Role::RECOVERING || replica.role == message::Role::BOOTSTRAP;
+      replica.is_recovering =
+          is_voter_[i] && is_reachable(i) && (replica.is_recovering || has_lost_data);
+      replica.is_behind =
+          replica.is_recovering || (replica.is_member && !replica.is_moving && nodes_[i].status &&
+                                    (replica.is_behind || !works));
+      if (is_voter_[i] && is_reachable(i) && !replica.is_recovering &&
           (works || replica.is_moving || replica.role == message::Role::UNKNOWN))
         ++health_.serving;
       if (replica.is_member && (replica.is_behind || !is_reachable(i)))
@@ -253,12 +268,18 @@ class partition_assessor {
     });
   }
 
-  std::string first_reason() const {
-    if (service_.has_holder()) return {};  // These reasons explain the last change of a role.
-    for (std::size_t i = 0; i < reports_.size(); ++i)
-      if (reports_[i] && health_.replicas[i].is_member && reports_[i]->getReason().size() > 0)
-        return reports_[i]->getReason();
-    return {};
+  /// Prefers the report of a lost quorum, and then the leader's explanation.
+  void find_reason() {
+    if (service_.has_holder()) return;  // These reasons explain the last change of a role.
+    int best_rank = 0;
+    for (std::size_t i = 0; i < reports_.size(); ++i) {
+      if (!reports_[i] || !health_.replicas[i].is_member || reports_[i]->getReason().size() == 0)
+        continue;
+      const int rank = reports_[i]->getQuorumLost() ? 3 : health_.leader == i ? 2 : 1;
+      if (rank > std::exchange(best_rank, std::max(rank, best_rank)))
+        health_.reason = reports_[i]->getReason();
+    }
+    health_.is_quorum_lost = best_rank == 3;
   }
 
   const cluster_layout& layout_;
@@ -269,9 +290,10 @@ class partition_assessor {
   partition_health health_;
 };
 
-metadata_health assess_metadata(const cluster_view& view, const std::vector<node_health>& nodes) {
+metadata_health assess_metadata(const cluster_layout& layout,
+                                const std::vector<node_health>& nodes) {
   metadata_health health;
-  const auto* row = view.find_assignment(metadata_group_name, 0);
+  const auto* row = layout.view->find_assignment(metadata_group_name, 0);
   if (row == nullptr) return health;
   health.replicas = row->replicas.size();
   for (const auto& node : nodes) {
@@ -282,6 +304,13 @@ metadata_health assess_metadata(const cluster_view& view, const std::vector<node
     if (health.controller.empty() || nodes[*at].name == node.name)
       health.controller = nodes[*at].name;
   }
+  partition_reports reports;
+  for (const auto& node : nodes)
+    reports.push_back(node.status && node.status->hasMetadata()
+                          ? std::optional{node.status->getMetadata()}
+                          : std::nullopt);
+  const service_layout group{std::string{metadata_group_name}};
+  health.group = partition_assessor{layout, group, nodes, reports}.assess(0);
   return health;
 }
 
@@ -345,6 +374,34 @@ const char* name_of(node_presence presence) {
   return names[static_cast<std::size_t>(presence)];
 }
 
+/// The replicas of a partition differ only by their lag. The highest figures hide no backlog.
+bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
+                  std::string_view service, message::NodeStatus::Outbox::Builder out) {
+  std::map<std::uint32_t, std::array<std::uint64_t, 4>> partitions;
+  for (const auto& node : statuses)
+    for (const auto outbox : node.getOutboxes()) {
+      if (outbox.getService().cStr() != service) continue;
+      out.setService(outbox.getService());
+      if (outbox.hasBlocked() && !out.hasBlocked()) out.setBlocked(outbox.getBlocked());
+      out.setOldestMillis(std::max(out.getOldestMillis(), outbox.getOldestMillis()));
+      for (const auto each : outbox.getPerPartition()) {
+        auto& [messages, bytes, timers, dead_letters] = partitions[each.getPartition()];
+        messages = std::max(messages, each.getMessages());
+        bytes = std::max(bytes, each.getBytes());
+        timers = std::max(timers, each.getTimers());
+        dead_letters = std::max(dead_letters, each.getDeadLetters());
+      }
+    }
+  for (const auto& [partition, figures] : partitions) {
+    const auto& [messages, bytes, timers, dead_letters] = figures;
+    out.setMessages(out.getMessages() + messages);
+    out.setBytes(out.getBytes() + bytes);
+    out.setTimers(out.getTimers() + timers);
+    out.setDeadLetters(out.getDeadLetters() + dead_letters);
+  }
+  return out.hasService();
+}
+
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations) {
   cluster_health health{assess_nodes(layout, observations)};
@@ -358,7 +415,7 @@ cluster_health assess_cluster(const cluster_layout& layout,
     }
   }
   add_members_without_replicas(layout, health.nodes);
-  health.metadata = assess_metadata(*layout.view, health.nodes);
+  health.metadata = assess_metadata(layout, health.nodes);
   health.moves = count_moves(*layout.view);
   return health;
 }

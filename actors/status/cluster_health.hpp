@@ -103,18 +103,22 @@ struct replica_health {
   std::uint64_t lag_entries = 0;
   /// True if the replica's node has reported, and the replica is starting, recovering or lagging.
   bool is_behind = false;
-  /// True if a move adds or removes the replica. Such a replica never counts as behind.
+  /// True if a move adds or removes the replica. Such a replica is behind only if it is recovering.
   bool is_moving = false;
+  bool is_recovering = false;  ///< True for a Raft voter that has lost data, and does not count.
 };
 
 struct partition_health {
   health_level level = health_level::healthy;
   /// The position in cluster_health::nodes of the Raft leader or of the holder, if there is one.
   std::optional<std::size_t> leader = {};
-  std::size_t voters = 0;   ///< The replicas that count toward a quorum.
-  std::size_t serving = 0;  ///< The voters that are presumed to work.
-  std::size_t needed = 1;   ///< The voters that a request needs.
-  std::string reason = {};  ///< A replica's own explanation of why the partition is unavailable.
+  std::size_t voters = 0;      ///< The replicas that count toward a quorum.
+  std::size_t serving = 0;     ///< The voters that are presumed to work.
+  std::size_t needed = 1;      ///< The voters that a request needs.
+  std::string reason = {};     ///< A replica's own explanation of why the partition is unavailable.
+  bool cannot_commit = false;  ///< True if the Raft leader reports that.
+  bool is_quorum_lost = false;                ///< True if only a forced recovery helps.
+  bool is_frozen = false;                     ///< True during a forced recovery.
   std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.
 };
 
@@ -127,6 +131,7 @@ struct metadata_health {
   std::size_t replicas = 0;                   ///< 0 if the cluster has no metadata group.
   std::vector<std::string> unreachable = {};  ///< The names of the unreachable replicas.
   std::string controller = {};                ///< Empty if no reachable node leads the group.
+  partition_health group = {};
 
   bool has_lost_majority() const { return replicas > 0 && 2 * unreachable.size() >= replicas; }
 };
@@ -137,6 +142,11 @@ struct cluster_health {
   metadata_health metadata = {};
   std::size_t moves = 0;  ///< The number of moves in progress.
 };
+
+/// Adds up the background work of `service` in `out`, with each partition counted once. Returns
+/// false if no node of `statuses` reports such work.
+bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
+                  std::string_view service, message::NodeStatus::Outbox::Builder out);
 
 /// Assesses every partition of `layout`. The result lists the nodes of `observations` first and in
 /// the same order, followed by the nodes that were not asked. The result refers to `layout` and to

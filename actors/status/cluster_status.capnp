@@ -78,7 +78,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     lostWrites @5 :UInt64 $Json.name("lost_writes");
     conflicts @6 :UInt64;
     addresses @7 :List(Text);
-    outbox @8 :NodeStatus.Outbox;  # As the node with the oldest message sees it.
+    outbox @8 :NodeStatus.Outbox;  # The sum of all partitions, each counted once.
   }
 
   struct Replicas {            # The replicas of one service on one node.
@@ -185,7 +185,7 @@ struct NodeList {            # The output of `nodes --json`. GET /api/v1/nodes r
     partition @1 :UInt32;
     from @2 :Text;           # Empty if the move only adds a replica.
     to @3 :Text;             # Empty if the move only removes a replica.
-    step @4 :Text;           # copying | switching | handing over
+    step @4 :Text;           # copying | switching | handing over | recovering
     percent @5 :UInt8;       # The share of the data that has been copied.
     waitsFor @6 :Text $Json.name("waits_for");
   }

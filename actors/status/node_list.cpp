@@ -190,10 +190,22 @@ class node_list_writer {
   /// Returns the nodes whose absence would stop the move of `row`.
   std::vector<node_id> required_nodes(const assignment& row) const {
     if (!row.is_moving()) return row.retiring;
+    if (row.step == move_step::frozen) return row.replicas;
     const auto is_absent = [this](node_id each) { return !names_of({each}, true).empty(); };
     const bool lacks_majority =
         2 * std::ranges::count_if(row.previous, is_absent) >= std::ssize(row.previous);
     return lacks_majority && !row.previous.empty() ? row.previous : row.joining;
+  }
+
+  /// Names a node of `row` that reports an obstacle and lacks the assignment, or returns an empty
+  /// string.
+  std::string view_obstacle(const assignment& row) const {
+    for (const auto& node : health_.nodes)
+      if (node.status && node.status->getViewVersion() < row.version &&
+          row.involves(node_id_of(node.name)))
+        for (const auto each : node.status->getNotices())
+          if (!each.getIsWarning()) return controller_text(each.getReason());
+    return {};
   }
 
   void write_move(message::NodeList::Move::Builder out, const std::string& group,
@@ -203,11 +215,15 @@ class node_list_writer {
     out.setPartition(partition);
     out.setFrom(names_of(row.is_moving() ? std::vector{row.leaving} : row.retiring));
     out.setTo(names_of(row.joining));
-    out.setStep(row.step == move_step::copying ? "copying"
-                : row.is_moving()              ? "switching"
-                                               : "handing over");
+    out.setStep(row.step == move_step::copying  ? "copying"
+                : row.step == move_step::frozen ? "recovering"
+                : row.is_moving()               ? "switching"
+                                                : "handing over");
     const auto missing = names_of(required_nodes(row), true);
-    out.setWaitsFor(missing.empty() ? "" : "the return of " + missing);
+    const auto obstacle = !missing.empty()         ? "the return of " + missing
+                          : view_.are_moves_paused ? "nodes resume"
+                                                   : view_obstacle(row);
+    out.setWaitsFor(obstacle);
     const bool has_copied = view_.placements.at(group).kind == group_kind::multi_writer &&
                             row.step != move_step::copying;
     out.setPercent(has_copied ? 100 : 0);
@@ -217,7 +233,7 @@ class node_list_writer {
           each.group != group)
         continue;
       out.setPercent(each.is_done ? 100 : std::max(out.getPercent(), each.percent));
-      if (missing.empty() && !each.detail.empty()) out.setWaitsFor(each.detail);
+      if (obstacle.empty() && !each.detail.empty()) out.setWaitsFor(each.detail);
     }
   }
 

@@ -45,6 +45,8 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
   summary.setCaughtUp(summary.getCaughtUp() && status.getCaughtUp());
+  summary.setCannotCommit(summary.getCannotCommit() || status.getCannotCommit());
+  summary.setQuorumLost(summary.getQuorumLost() || status.getQuorumLost());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
   summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
   if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
@@ -132,7 +134,7 @@ void fill_defaults(service_status::Builder out) {
 
 std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
   const std::string reason = status.getReason();
-  if (reason == unfinished_restore_reason) return name + ": " + reason;
+  if (reason == unfinished_restore_reason || status.getCannotCommit()) return name + ": " + reason;
   const bool has_leader = status.getLeader().size() > 0;
   switch (status.getRole()) {
     case message::Role::ACTIVE:

@@ -2,6 +2,7 @@
 
 #include "actors/status/cluster_health.hpp"
 #include "actors/status/partition_status.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <algorithm>
@@ -11,6 +12,7 @@ namespace understudy {
 namespace {
 
 constexpr std::chrono::seconds metadata_election_wait{15};
+constexpr std::chrono::seconds metadata_commit_wait{5};
 
 bool hears_majority(const node_snapshot& view, const assignment& row) {
   const auto heard = std::ranges::count_if(row.replicas, [&](node_id each) {
@@ -28,12 +30,50 @@ std::string forwarding_unready_reason(const node_snapshot& view, const std::stri
     opened_frame opened{*local};
     const auto status = opened.body<message::ServiceStatus>();
     auto reason = replica_unready_reason(name, status);
+    const bool lacks_leader = status.getRole() == message::Role::JOINING &&
+                              status.getLeader().size() == 0 && !status.getElecting();
     if (reason.empty() || status.getRole() == message::Role::REJECTING ||
+        status.getCannotCommit() || lacks_leader ||
         (status.getRole() == message::Role::PROXY && status.getReason().size() > 0) ||
         status.getReason() == unfinished_restore_reason)
       return reason;
   }
   return hears_majority(view, row) ? "" : name + ": no majority of the replicas is reachable";
+}
+
+/// Returns true if no quorum of `row` depends on the local replica, whose status is `local` or
+/// null.
+///
+/// The assignment alone does not tell. A Raft replica that a move removes votes until the end of
+/// the move, and a replica that a move adds votes before the end. If such a replica loses its disk,
+/// it does not even know that it is a voter, until the leader says so. Only a move that began after
+/// the start of the node cannot have made a voter that this node has forgotten.
+bool is_dispensable(const node_snapshot& view, const assignment& row, const frame* local) {
+  if (is_settled_replica(row, view.node)) return false;
+  if (!row.involves(view.node) || mutant(bug::moving_voter_always_ready)) return true;
+  const bool is_new = row.since(view.node) > view.first_view_version &&
+                      (std::ranges::count(row.joining, view.node) > 0) != row.is_reversal;
+  if (local == nullptr) return is_new;
+  opened_frame opened{*local};
+  const auto status = opened.body<message::ServiceStatus>();
+  switch (status.getRole()) {
+    case message::Role::RETIRING: return true;
+    case message::Role::JOINING: return is_new || status.getCaughtUp();
+    default:
+      return is_new && !status.getCaughtUp() && status.getRole() != message::Role::FOLLOWER &&
+             (status.getRole() != message::Role::RECOVERING || status.getLeader().size() == 0);
+  }
+}
+
+/// Returns true if the writes of a multi-writer partition need a majority that the node does not
+/// hear. Unlike a Raft leader, a leader of leader-leader replication does not step down then.
+bool lacks_write_quorum(const node_snapshot& view, const assignment& row, const frame& local) {
+  opened_frame opened{local};
+  const auto status = opened.body<message::ServiceStatus>();
+  const auto group = view.cluster->placements.find(std::string{status.getName()});
+  return group != view.cluster->placements.end() &&
+         group->second.kind == group_kind::multi_writer && status.getAcknowledge() != "async" &&
+         !status.hasReason() && !hears_majority(view, row);
 }
 
 std::string partition_unready_reason(const node_snapshot& view, const reported_service& service,
@@ -46,11 +86,17 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   const auto* row = view.cluster->find_assignment(service.name, partition);
   if (view.cluster->is_provisional && row && row->replicas.size() < view.cluster->nodes.size())
     return name + ": the metadata group has not committed the first cluster view yet";
-  if (row != nullptr && !is_settled_replica(*row, view.node))
+  if (row != nullptr && local != nullptr && lacks_write_quorum(view, *row, *local))
+    return forwarding_unready_reason(view, name, *row, nullptr);
+  if (row != nullptr && is_dispensable(view, *row, local))
     return forwarding_unready_reason(view, name, *row, local);
   if (local == nullptr) return name + ": the local replica does not respond";
   opened_frame opened{*local};
-  return replica_unready_reason(name, opened.body<message::ServiceStatus>());
+  const auto status = opened.body<message::ServiceStatus>();
+  if (status.getElecting() && status.getCaughtUp() && !status.hasReason() && row &&
+      hears_majority(view, *row))
+    return {};
+  return replica_unready_reason(name, status);
 }
 
 }  // namespace
@@ -68,7 +114,8 @@ std::string node_unready_reason(const node_snapshot& view,
 
 std::string metadata_unready_reason(const node_snapshot& view, const timing& timeouts) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
-  if (row == nullptr || !is_settled_replica(*row, view.node)) return {};
+  if (row == nullptr || is_dispensable(view, *row, view.metadata ? &*view.metadata : nullptr))
+    return {};
   // Right after its start, the node has not heard the other replicas yet.
   if (view.uptime >= timeouts.heartbeat_timeout && !hears_majority(view, *row)) return {};
   bool has_leader = false;
@@ -76,15 +123,23 @@ std::string metadata_unready_reason(const node_snapshot& view, const timing& tim
     opened_frame opened{*view.metadata};
     const auto status = opened.body<message::ServiceStatus>();
     if (status.getCaughtUp() && status.getRole() != message::Role::RECOVERING) return {};
+    if (status.getCannotCommit() && view.uptime >= metadata_commit_wait) return {};
     has_leader = status.getLeader().size() > 0;
   }
   if (!has_leader && view.uptime >= metadata_election_wait) return {};
   return "the local replica of the metadata group has not caught up yet";
 }
 
-bool lacks_metadata_majority(const node_snapshot& view) {
+std::string metadata_problem(const node_snapshot& view) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
-  return row != nullptr && !hears_majority(view, *row);
+  if (row == nullptr) return {};
+  if (!hears_majority(view, *row)) return "the metadata group has no majority";
+  if (!view.metadata || !row->involves(view.node)) return {};
+  opened_frame opened{*view.metadata};
+  const auto status = opened.body<message::ServiceStatus>();
+  if (status.getCannotCommit()) return "the metadata group cannot commit";
+  return status.getLeader().size() > 0 || status.getElecting() ? ""
+                                                               : "the metadata group has no leader";
 }
 
 }  // namespace understudy

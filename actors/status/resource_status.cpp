@@ -1,12 +1,12 @@
 #include "actors/status/resource_status.hpp"
 
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/node/disk_limit.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <fmt/format.h>
 
 #include <optional>
-#include <sys/statvfs.h>
 #include <vector>
 
 namespace understudy {
@@ -18,15 +18,15 @@ struct resource_usage {
   std::uint64_t limit = 0;
 };
 
-/// Returns the bytes of the data directory's file system, or nullopt for a simulated disk. As in
-/// `df`, the limit excludes the blocks that are reserved for root.
+/// Returns the bytes of the data directory's file system, or nullopt if its size is unknown.
 std::optional<resource_usage> file_system_usage(const node_context& node) {
-  const auto path = node.ports.disk ? node.ports.disk->real_path(".") : "";
-  struct statvfs about {};
-  if (path.empty() || ::statvfs(path.c_str(), &about) != 0) return std::nullopt;
-  const std::uint64_t used_blocks = about.f_blocks - about.f_bfree;
-  return resource_usage{used_blocks * about.f_frsize,
-                        (used_blocks + about.f_bavail) * about.f_frsize};
+  const auto space = node.ports.disk ? node.ports.disk->space() : disk_space{};
+  if (space.total == 0) return std::nullopt;
+  return resource_usage{space.total - space.available, space.total};
+}
+
+bool is_at_disk_reserve(const node_context& node) {
+  return node.disk_space && node.disk_space->is_exhausted();
 }
 
 void fill_usage(message::NodeStatus::Usage::Builder out, resource_usage usage, bool exhausted) {
@@ -44,9 +44,10 @@ void add_resource_status(const node_context& node, message::NodeStatus::Builder 
   }
   const auto disk = file_system_usage(node);
   if (!disk) return;
-  bool is_disk_full = false;
+  bool is_disk_full = is_at_disk_reserve(node);
   for (const auto service : status.asReader().getServices()) is_disk_full |= service.getDiskFull();
   fill_usage(status.initDisk(), *disk, is_disk_full);
+  if (node.loop == nullptr) return;  // A simulated node has no descriptors.
   const resource_usage descriptors{open_descriptor_count(), descriptor_limit()};
   fill_usage(status.initDescriptors(), descriptors, descriptors.used >= descriptors.limit);
 }
@@ -72,17 +73,19 @@ void update_resource_metrics(const node_context& node) {
 }
 
 std::string readiness_warning(const node_context& node, const std::string& full_services,
-                              bool lacks_metadata_majority) {
+                              const std::string& metadata_problem) {
   std::vector<std::string> warnings;
-  if (!full_services.empty()) warnings.push_back("disk full: " + full_services);
+  if (!full_services.empty())
+    warnings.push_back("disk full: " + full_services);
+  else if (is_at_disk_reserve(node))
+    warnings.emplace_back("disk full: only the reserve is left");
   const auto memory = node.memory ? node.memory->status() : memory_status{};
   if (memory.exhausted)
     warnings.push_back("memory limit reached: " + mebibytes_text(memory.sample.used) + " of " +
                        mebibytes_text(memory.sample.limit) + " used");
   if (!memory.exhausted_peers.empty())
     warnings.push_back("memory limit reached on " + memory.exhausted_peers);
-  if (lacks_metadata_majority)
-    warnings.emplace_back("the metadata group has no majority: joins and moves wait");
+  if (!metadata_problem.empty()) warnings.push_back(metadata_problem + ": joins and moves wait");
   return fmt::format("{}", fmt::join(warnings, "; "));
 }
 

@@ -21,6 +21,6 @@ void update_resource_metrics(const node_context& node);
 /// for lack of memory, or because the disks of `full_services` (a comma-separated list) are full,
 /// and while the metadata group lacks its majority.
 std::string readiness_warning(const node_context& node, const std::string& full_services,
-                              bool lacks_metadata_majority);
+                              const std::string& metadata_problem);
 
 }  // namespace understudy

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 
 namespace understudy {
 
@@ -15,6 +16,7 @@ namespace {
 constexpr std::size_t findings_max = 20;
 constexpr std::size_t finding_bytes_max = 500;
 constexpr std::uint64_t first_election_ms_max = 5000;
+constexpr auto catch_up_advice = "wait for the replicas to catch up before you stop another node";
 
 /// Returns the names of the nodes at whose position `selects` returns true.
 template <class Predicate>
@@ -47,6 +49,43 @@ std::string replacement_text(const cluster_health& health, const std::vector<std
       names.size() == 1 ? names.front() : "a node", names.size() == 1 ? names.front() : "NAME");
 }
 
+/// Returns the command that continues without the unreachable nodes, all of which it has to name.
+std::string recover_command(const cluster_health& health) {
+  const auto missing = names_where(health, [&](std::size_t i) {
+    return health.nodes[i].presence == node_presence::unreachable;
+  });
+  return missing.empty() ? "the command recover"
+                         : fmt::format("the command recover --lost {}", fmt::join(missing, ","));
+}
+
+/// Explains why a Raft group whose nodes mostly run cannot commit, or returns nullopt.
+std::optional<finding> explain_commit_failure(const cluster_health& health,
+                                              const partition_health& partition,
+                                              const std::string& subject) {
+  constexpr auto level = health_level::unavailable;
+  const auto recovering =
+      names_where(health, [&](std::size_t i) { return partition.replicas[i].is_recovering; });
+  if (partition.is_frozen)
+    return finding{
+        level, subject + " no leader, because a recovery has not finished",
+        "start any stopped survivor, and wait a few seconds; if nothing changes, repeat " +
+            recover_command(health)};
+  if (partition.is_quorum_lost)
+    return finding{level,
+                   fmt::format("{} lost {} quorum, because {} lost {}", subject,
+                               subject.ends_with("have") ? "their" : "its", join_names(recovering),
+                               recovering.size() == 1 ? "its disk" : "their disks"),
+                   "restore these disks, or run " + recover_command(health)};
+  if (partition.cannot_commit && recovering.empty())
+    return finding{level, subject + " no quorum: " + partition.reason,
+                   "free some space on these disks, or check them and the network"};
+  if (partition.cannot_commit)
+    return finding{level, subject + " no quorum: " + partition.reason,
+                   "start any stopped replica, and wait a few seconds; if nothing changes, run " +
+                       recover_command(health)};
+  return std::nullopt;
+}
+
 /// Explains why `partition` is unavailable. `subject` is the start of a sentence, such as "kv has".
 finding explain_outage(const cluster_health& health, const service_layout& service,
                        const partition_health& partition, const std::string& subject) {
@@ -63,20 +102,31 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
                             : "no node holds the virtual addresses of " + service.name;
     if (partition.voters >= partition.needed + missing.size()) return {level, reason, wait};
     return {level, reason + ", because " + unreachable_text(missing),
-            start_text(missing, partition.needed + missing.size() - partition.voters)};
+            start_text(missing, partition.needed + missing.size() - partition.voters) +
+                (health.metadata.replicas == 0
+                     ? ""
+                     : "; if a majority is lost for good, use " + recover_command(health))};
   }
-  if (partition.voters < partition.needed + missing.size() && partition.serving < partition.needed)
+  const bool lacks_nodes =
+      partition.voters < partition.needed + missing.size() && partition.serving < partition.needed;
+  if (auto found = lacks_nodes && !partition.is_frozen
+                       ? std::nullopt
+                       : explain_commit_failure(health, partition, subject))
+    return *found;
+  if (lacks_nodes)
     return {level,
             fmt::format("{} no quorum, because {} ({} of {} are needed)", subject,
                         unreachable_text(missing), partition.needed, partition.voters),
             start_text(missing, partition.needed - partition.serving) +
-                (is_raft ? "; if a majority is lost for good, use the command recover" : "")};
+                "; if a majority is lost for good, use " + recover_command(health)};
   const auto reason = subject + (is_raft ? " no leader" : " too few working replicas");
   if (partition.reason.empty()) return {level, reason, wait};
   return {
       level,
       partition.reason.starts_with(reason) ? partition.reason : reason + ": " + partition.reason,
-      missing.empty() ? wait : start_text(missing, missing.size())};
+      missing.empty() ? wait
+                      : start_text(missing, missing.size()) + "; if that is impossible, use " +
+                            recover_command(health)};
 }
 
 void add_outages(const cluster_health& health, std::vector<finding>& found) {
@@ -86,14 +136,15 @@ void add_outages(const cluster_health& health, std::vector<finding>& found) {
     if (count == 0) continue;
     // A lost quorum needs the operator, so that cause takes precedence over a running election.
     const auto worst = std::ranges::max_element(all, {}, [](const partition_health& each) {
-      return std::pair{each.level, each.serving < each.needed};
+      return std::tuple{each.level, each.is_quorum_lost, each.serving < each.needed};
     });
     const auto subject = count == std::ssize(all)
                              ? service.layout->name + " has"
                              : fmt::format("{} of {} partitions of {} {}", count, all.size(),
                                            service.layout->name, count == 1 ? "has" : "have");
     found.push_back(explain_outage(health, *service.layout, *worst, subject));
-    if (found.back().reason.find(worst->reason) == std::string::npos)
+    if (!worst->is_quorum_lost && !worst->is_frozen &&
+        found.back().reason.find(worst->reason) == std::string::npos)
       found.push_back({health_level::unavailable, service.layout->name + ": " + worst->reason,
                        found.back().next_step});
   }
@@ -152,13 +203,23 @@ void add_metadata_majority(const cluster_health& health, std::vector<finding>& f
                    unreachable_text(group.unreachable) +
                        ", so the metadata group has no majority; joins and moves wait",
                    start_text(group.unreachable, lacking) +
-                       "; if the majority is lost for good, use the command recover"});
+                       "; if the majority is lost for good, use " + recover_command(health)});
 }
 
-/// Reports a metadata group that elects no leader although its replicas run, as after lost disks.
-void add_missing_controller(const cluster_health& health, std::vector<finding>& found) {
+/// Reports a metadata group that needs attention although a majority runs, as after lost disks.
+void add_metadata_findings(const cluster_health& health, std::vector<finding>& found) {
   const auto& group = health.metadata;
-  if (group.replicas == 0 || group.has_lost_majority() || !group.controller.empty()) return;
+  if (group.replicas == 0 || group.has_lost_majority()) return;
+  if (auto failed = explain_commit_failure(health, group.group, "the metadata group has"))
+    return found.push_back(
+        {health_level::degraded, failed->reason + "; joins and moves wait", failed->next_step});
+  const auto recovering =
+      names_where(health, [&](std::size_t i) { return group.group.replicas[i].is_recovering; });
+  if (!group.controller.empty() && !recovering.empty())
+    found.push_back({health_level::degraded,
+                     "the metadata group is not up to date on " + join_names(recovering),
+                     catch_up_advice});
+  if (!group.controller.empty()) return;
   const auto is_starting_or_unknown = [](const node_health& each) {
     return each.status ? each.status->getUptimeMillis() < first_election_ms_max
                        : each.presence != node_presence::unreachable;
@@ -193,7 +254,7 @@ void add_lagging_replicas(const cluster_health& health, std::vector<finding>& fo
       found.push_back(
           {health_level::degraded,
            fmt::format("{} is not up to date on {}", service.layout->name, join_names(behind)),
-           "wait for the replicas to catch up before you stop another node"});
+           catch_up_advice});
   }
 }
 
@@ -233,10 +294,10 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
   for (auto service : status.getServices()) is_disk_full |= service.getDiskFull();
   if (is_disk_full)
     add("the disk of " + node.name + " is full, and the node rejects writes",
-        "free some space, or delete records");
+        "free some space, delete records, or add nodes");
   if (status.getMemory().getExhausted())
     add(node.name + " has reached its memory limit, and rejects writes that add data",
-        "delete records, or raise memory_max");
+        "delete records, raise memory_max, or add nodes");
   if (status.getDescriptors().getExhausted())
     add(node.name + " has too many open files, and rejects connections",
         "close idle clients, or raise the limit on open files");
@@ -255,6 +316,15 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
   for (auto task : status.getParkedTasks())
     add(fmt::format("{} is parked on {} after two crashes", task.cStr(), node.name),
         "fix the task, then run dead-letters resume");
+}
+
+/// Adds the notices of all nodes that are warnings, or that are not.
+void add_notices(const cluster_health& health, bool warnings, std::vector<finding>& found) {
+  for (const auto& node : health.nodes)
+    for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getNotices())
+      if (each.getIsWarning() == warnings && found.size() < findings_max)
+        found.push_back({warnings ? health_level::healthy : health_level::degraded,
+                         each.getReason(), each.getNextStep()});
 }
 
 finding healthy_finding(const cluster_health& health) {
@@ -287,23 +357,27 @@ std::vector<finding> findings_of(const cluster_health& health) {
   add_unfinished_restore(health, found);
   add_metadata_majority(health, found);
   add_unreachable_nodes(health, found);
-  add_missing_controller(health, found);
   add_split_brains(health, found);
+  // Causes come before their symptoms, such as a full disk before the replicas that lag.
   for (const auto& node : health.nodes)
     if (node.status) add_resource_findings(node, found);
+  for (const auto& node : health.nodes)
+    if (node.is_member && node.status) add_link_findings(health, node, found);
+  add_metadata_findings(health, found);
+  add_notices(health, false, found);
   add_lagging_replicas(health, found);
-  for (const auto& node : health.nodes) {
-    if (!node.is_member) continue;
-    if (node.status) add_link_findings(health, node, found);
-    if (node.presence == node_presence::silent)
+  for (const auto& node : health.nodes)
+    if (node.is_member && node.presence == node_presence::silent)
       found.push_back({health_level::degraded,
                        "node " + node.name + " sends heartbeats, but does not report its status",
                        "check the load of " + node.name + " and the network to " + node.name});
-  }
-  if (found.empty()) return {healthy_finding(health)};
-  add_dial_errors(health, found);  // A drained node may be stopped, so these only add the causes.
+  // A drained node may be stopped, so the dial errors only add the causes.
+  found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
+  add_notices(health, true, found);
   found.resize(std::min(found.size(), findings_max));
-  for (auto& each : found) each.reason.resize(std::min(each.reason.size(), finding_bytes_max));
+  for (auto& each : found)
+    for (auto* text : {&each.reason, &each.next_step})
+      text->resize(std::min(text->size(), finding_bytes_max));
   return found;
 }
 

@@ -5,7 +5,8 @@
 /// A cluster is unavailable if some partition cannot serve a request with the service's default
 /// levels, or if no node holds a singleton or a virtual address. A cluster is degraded if all
 /// partitions serve, but a node, a replica or the metadata group needs attention. A move in
-/// progress is healthy.
+/// progress is healthy, unless it is stuck. A *warning* is a further finding of the level
+/// `healthy`.
 
 #include "actors/status/cluster_health.hpp"
 
@@ -21,7 +22,7 @@ namespace understudy {
 struct finding {
   health_level level = health_level::healthy;
   std::string reason = {};
-  std::string next_step = {};  ///< Empty if the cluster is healthy.
+  std::string next_step = {};  ///< Empty in the verdict about a healthy cluster.
 };
 
 /// Returns between 1 and 20 findings, the most severe finding first. The first finding is the

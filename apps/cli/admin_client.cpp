@@ -98,7 +98,7 @@ void warn_of_nodes_behind(const std::vector<std::string>& names) {
   for (const auto& each : names)
     fmt::print(stderr,
                "warning: {} has not confirmed the change, and follows when it reaches another "
-               "node; stop it if the change cannot wait\n",
+               "node; stop it if it is revoked, or if the change cannot wait\n",
                printable(each));
 }
 

@@ -4,11 +4,9 @@
 #include "actors/status/partition_status.hpp"
 #include "actors/status/verdict.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/json/json.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 
 namespace understudy {
@@ -18,23 +16,6 @@ namespace {
 using cluster_status = message::ClusterStatus;
 
 constexpr std::chrono::milliseconds node_query_timeout{2500};
-
-/// Returns the cluster id that `node` has reported, or the null id.
-cluster_id reported_id(cluster_status::Node::Reader node) {
-  return {std::strtoull(node.getStatus().getClusterId().cStr(), nullptr, 16)};
-}
-
-/// Excludes the nodes whose cluster id is superseded, even if these nodes are the majority.
-void exclude_former_members(cluster_status::Builder cluster) {
-  for (auto node : cluster.getNodes())
-    for (const auto other : cluster.asReader().getNodes()) {
-      if (!rules::supersedes(reported_id(other), reported_id(node))) continue;
-      node.setForeign(true);
-      node.setReachable(false);
-      node.setError(former_member_text(node.getNode().cStr(), other.getNode().cStr()));
-      node.disownStatus();
-    }
-}
 
 /// Stores the contact's document in `out`. Returns false if there is no such document.
 bool fetch_document(const discovered_cluster& cluster, cluster_status::Builder out) {
@@ -129,7 +110,6 @@ void collect_cluster_status(const discovered_cluster& cluster, cluster_status::B
 }
 
 void exclude_foreign_nodes(cluster_status::Builder cluster) {
-  exclude_former_members(cluster);
   std::map<std::string, std::vector<std::string>> nodes_by_id;  // Node names, keyed by cluster id.
   for (auto node : cluster.getNodes())
     if (node.getReachable() && node.getStatus().hasClusterId())

@@ -207,8 +207,11 @@ void add_losses_command(command_parser& parser, cli_options& cli) {
 void add_nodes_command(command_parser& parser, nodes_options& options, token_options& token) {
   auto* command = parser.add_command(
       "nodes", "List the nodes and moves, drain or remove a node, or manage join tokens");
-  command->add_option("ACTION", options.action, "list, drain, undrain, remove, revoke or token")
-      ->check(CLI::IsMember({"list", "drain", "undrain", "remove", "revoke", "token"}))
+  command
+      ->add_option("ACTION", options.action,
+                   "list, drain, undrain, remove, revoke, pause, resume, cancel or token")
+      ->check(CLI::IsMember(
+          {"list", "drain", "undrain", "remove", "revoke", "pause", "resume", "cancel", "token"}))
       ->capture_default_str();
   command->add_option("NAME", options.name, "The node to drain, undrain, remove or revoke");
   command->add_flag("--json", options.json, "Print the list as JSON");
@@ -239,7 +242,8 @@ void add_nodes_command(command_parser& parser, nodes_options& options, token_opt
       "drain moves all replicas off a node, and undrain makes the node usable again. remove "
       "drains\n"
       "a node, even a dead node, and then takes the node out of the cluster. Every action is safe\n"
-      "to repeat. To add a node, use run --join.");
+      "to repeat. To add a node, use run --join. pause stops all moves until resume, and cancel\n"
+      "also gives up the copies in progress.");
 }
 
 void add_settings_commands(command_parser& parser, cli_options& cli) {
@@ -258,17 +262,15 @@ void add_settings_commands(command_parser& parser, cli_options& cli) {
 }
 
 void add_recover_command(command_parser& parser, recover_options& options) {
-  auto* command =
-      parser.add_command("recover", "Continue on one stopped node after the loss of a majority");
-  command->add_option("-n,--node", options.node, "The surviving node")->required();
-  command->add_option("--lost", options.lost, "Keep all nodes except these, such as a,b")
+  auto* command = parser.add_command(
+      "recover", "Continue with the surviving nodes after the loss of a majority");
+  command->add_option("--lost", options.lost, "The machines that will not return, such as b,c")
       ->delimiter(',');
   command->add_flag("--yes", options.yes, "Do not ask for confirmation");
   command->footer(
-      "Run this command on the machine of the surviving node. Writes that the node lacks are "
-      "lost.\n"
-      "Without --lost, run it on one node only: the other nodes can then rejoin only with empty\n"
-      "data directories. With --lost, the output names the further nodes to run it on.");
+      "All other nodes must be running. The command prints what will be lost, and asks. Omit "
+      "--lost\n"
+      "if the nodes that have lost their disks run again. The command is safe to repeat.");
 }
 
 void add_dead_letters_command(command_parser& parser, dead_letters_options& options) {
@@ -301,7 +303,8 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
       "are not paused. An existing file is replaced only by a complete backup.");
 
   auto* load = parser.add_command("restore", "Load a backup into a running, empty cluster");
-  load->add_option("--from", cli.restore.from, "The backup file")->required();
+  load->add_option("--from", cli.restore.from, "The backup file, or - for the standard input")
+      ->required();
   load->add_flag("--verify-only", cli.restore.verify_only,
                  "Check and describe the file, without contacting a cluster");
   load->footer(
@@ -367,25 +370,18 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
         "The admin address of any node, HOST:PORT. Needs no configuration file");
 }
 
-/// Runs `run`, `cluster` or `recover`, which use the data directories of the file's nodes.
+/// Runs `run` or `cluster`, which use the data directories of the file's nodes.
 int use_local_nodes(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
   // A signal must wait for the nodes' own queue while the other nodes are asked for the view.
   if (parser.is_selected("run")) (void)signal_queue{};
-  const auto& name = parser.is_selected("recover") ? cli.recover.node : cli.run.node;
+  const auto& name = cli.run.node;
   auto config = configure_from_file(parser.config_file(), config_language_of(application),
                                     name.empty() ? local_nodes{} : local_nodes{name},
                                     parser.is_selected("run"));
   if (!config) return usage_error(config.error().text);
-  // A recovery takes its nodes from the file, and cannot be undone.
-  if (parser.is_selected("recover") && config->is_received)
-    return usage_error("nothing was changed: correct " + config->file);
   validate_entities(application, *config);
   if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
-  if (parser.is_selected("recover")) {
-    screen_servers(*config);
-    return run_recover_command(application, *config, cli.recover);
-  }
   cli.run.log = parser.logging(severity::info);
   return run_nodes(make_app, *config, cli.run);
 }
@@ -429,6 +425,8 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
     return run_settings_command(cli.settings, file, *(*found).view, config_language_of(application),
                                 cluster_store(*found, settings_path));
   if (parser.is_selected("nodes")) return run_nodes_command(config, *(*found).view, cli.nodes);
+  if (parser.is_selected("recover"))
+    return run_recover_command(application, config, config_language_of(application), cli.recover);
   if (parser.is_selected("losses")) return replay_losses(application, config, cli.losses);
   if (parser.is_selected("status")) return show_status(*found, cli.status);
   if (parser.is_selected("backup")) return run_backup_command(config, cli.backup);
@@ -448,7 +446,7 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
   if (cli.run.processes > 1 && cli.run.process != 0)
     return run_in_processes(parser, cli, application, make_app);
   if (!cli.join.seeds.empty()) return run_joined_node(parser, cli, application, make_app);
-  if (parser.is_selected("run") || parser.is_selected("cluster") || parser.is_selected("recover"))
+  if (parser.is_selected("run") || parser.is_selected("cluster"))
     return use_local_nodes(parser, cli, application, make_app);
   const auto schema = config_language_of(application);
   const bool needs_nodes = cli.admin.empty() && cli.data.empty();

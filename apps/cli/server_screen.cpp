@@ -60,9 +60,15 @@ const key_report* find_revocation(const std::string& key_hash) {
 }
 
 std::string check_server_key(const std::string& key_hash, bool is_from_cluster) {
-  if (const auto* accuser = find_revocation(key_hash))
+  if (const auto* accuser = find_revocation(key_hash)) {
+    // A vote would let two removed nodes outvote a member, and receive the secret.
+    if (const auto* other = find_revocation(accuser->own_key))
+      return "the nodes " + accuser->node + " and " + other->node +
+             " disagree about which keys are revoked; take the nodes that you have removed or "
+             "revoked out of the file";
     return "the server has a key that node " + accuser->node +
-           " reports as revoked; stop that server, and take removed nodes out of the file";
+           " reports as revoked; take the nodes that you have removed or revoked out of the file";
+  }
   if (!is_from_cluster) return {};
   // The thief of the cluster's authority could vouch for any key, so only the other nodes count.
   bool is_doubted = false;
@@ -80,7 +86,7 @@ std::string check_server_key(const std::string& key_hash, bool is_from_cluster) 
 
 void screen_servers(const cluster_config& file) {
   const auto credentials = client_credentials::from_environment(file);
-  if (!file.uses_tls() || !credentials || (*credentials).authorization().empty()) return;
+  if (!file.uses_tls() || !credentials) return;
   const auto nodes = admin_nodes(file);
   std::vector<std::optional<key_report>> answers(nodes.size());
   std::vector<std::jthread> threads;

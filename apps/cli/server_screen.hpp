@@ -1,5 +1,5 @@
 #pragma once
-/// Keeps a command from sending the operator's secret to a former node.
+/// Keeps a command from believing a former node, and from sending it secrets or records.
 ///
 /// Suppose that a was removed, and is still in the operator's file. The certificate of a is valid,
 /// so TLS alone would accept a program that listens there and collects secrets. A command therefore
@@ -13,7 +13,7 @@
 namespace understudy {
 
 /// Asks the nodes of `file` in parallel, and blocks for at most 1 s. Does nothing unless the
-/// command uses TLS and a secret. Call before any other thread calls a node.
+/// command uses TLS. Call before any other thread calls a node.
 void screen_servers(const cluster_config& file);
 
 /// Returns `credentials` with a check against the answers that screen_servers() has received.

@@ -1,6 +1,5 @@
 #include "runtime/cluster/cluster_identity.hpp"
 
-#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
@@ -11,8 +10,6 @@ namespace understudy {
 
 namespace {
 
-constexpr int lineage_shift = 32;
-constexpr int generation_shift = 24;
 constexpr std::size_t id_digits = 16;
 /// How long a contact with a foreign node is reported. A running foreign node reconnects at least
 /// once per second.
@@ -30,16 +27,6 @@ std::string cluster_identity::foreign_reason(node_id node, time_point now) const
   const auto it = foreign_nodes_.find(node);
   if (it == foreign_nodes_.end() || now - it->second.time > foreign_contact_ttl) return {};
   return it->second.reason;
-}
-
-void cluster_identity::set_successor(std::string node) {
-  std::lock_guard lock{mutex_};
-  successor_ = std::move(node);
-}
-
-std::string cluster_identity::successor() const {
-  std::lock_guard lock{mutex_};
-  return successor_;
 }
 
 cluster_id load_cluster_id(disk& storage) {
@@ -62,29 +49,9 @@ std::string format_cluster_id(cluster_id id) {
 
 namespace rules {
 
-cluster_id successor_id(cluster_id previous, std::uint64_t random) {
-  if (previous.is_none()) return {random | 1};
-  const auto generation = ((previous.value >> generation_shift) + 1) & 0xff;
-  return {previous.value >> lineage_shift << lineage_shift | generation << generation_shift |
-          random >> (64 - generation_shift) | 1};
-}
-
-bool supersedes(cluster_id newer, cluster_id older) {
-  if (newer.is_none() || older.is_none()) return false;
-  const auto recoveries =
-      ((newer.value >> generation_shift) - (older.value >> generation_shift)) & 0xff;
-  return newer.value >> lineage_shift == older.value >> lineage_shift && recoveries >= 1 &&
-         recoveries <= 127;
-}
-
 std::string check_same_cluster(const std::string& cluster, const node_identity& self,
                                const node_identity& other, const endpoint& expected_address) {
   if (mutant(bug::foreign_nodes_linked)) return {};
-  if (supersedes(self.id, other.id) || supersedes(other.id, self.id)) {
-    if (mutant(bug::former_member_accepted)) return {};
-    return supersedes(self.id, other.id) ? former_member_text(other.name, self.name)
-                                         : former_member_text(self.name, other.name);
-  }
   if (!self.id.is_none() && !other.id.is_none()) {
     if (self.id == other.id) return {};
     return "node '" + other.name + "' (cluster id " + format_cluster_id(other.id) + ") and node '" +

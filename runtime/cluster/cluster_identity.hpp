@@ -11,11 +11,6 @@
 /// then match the configuration file. Without this rule, a new node of a test cluster could adopt
 /// the production cluster's id.
 ///
-/// A forced recovery gives the surviving node a successor of the id. The upper 32 bits stay the
-/// same, the next 8 bits count the recoveries, and the rest is random. Any node can thus tell from
-/// two ids alone that one id supersedes the other. A node with a superseded id is a former member,
-/// and stops.
-///
 /// The class cluster_identity is thread-safe. The functions that access files block.
 
 #include <understudy/config.hpp>
@@ -49,11 +44,6 @@ class cluster_identity {
   /// reconnects often enough to keep the reason current.
   std::string foreign_reason(node_id node, time_point now) const;
 
-  /// Records that the node named `node` has an id that supersedes this node's id.
-  void set_successor(std::string node);
-  /// Returns the name that was passed to set_successor(), or an empty string.
-  std::string successor() const;
-
  private:
   struct foreign_contact {
     std::string reason;
@@ -63,7 +53,6 @@ class cluster_identity {
   std::atomic<cluster_id> id_;
   mutable std::mutex mutex_;
   std::map<node_id, foreign_contact> foreign_nodes_;
-  std::string successor_;
 };
 
 /// Reads the cluster id from the data directory. Returns the null id if the manifest is missing or
@@ -80,12 +69,6 @@ std::string format_cluster_id(cluster_id id);
 struct cluster_id_known {};
 
 namespace rules {
-
-/// Returns the id of a cluster that is recovered from the cluster `previous`, which may be the null
-/// id. `random` supplies 64 random bits.
-cluster_id successor_id(cluster_id previous, std::uint64_t random);
-/// Returns true if `newer` results from 1 to 127 recoveries of the cluster `older`.
-bool supersedes(cluster_id newer, cluster_id older);
 
 /// The identity that a node presents in a handshake.
 struct node_identity {

@@ -103,8 +103,14 @@ view_ptr view_cell::current() const {
 bool view_cell::publish(cluster_view next) {
   const std::lock_guard lock{mutex_};
   if (next.version <= current_->version) return false;
+  if (first_version_ == 0 && next.generation() > 0) first_version_ = next.version;
   current_ = std::make_shared<const cluster_view>(std::move(next));
   return true;
+}
+
+std::uint64_t view_cell::first_version() const {
+  const std::lock_guard lock{mutex_};
+  return first_version_;
 }
 
 }  // namespace understudy

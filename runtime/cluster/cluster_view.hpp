@@ -64,6 +64,9 @@ struct peer {
   std::vector<std::string> file_keys = {};
   /// The hosts that the cluster has checked at the node's join, and signs in each renewal.
   std::vector<std::string> certified_hosts = {};
+  /// The version of the view in which the current holder of the name has joined, or 0 for a node of
+  /// the first view. A process with an older view is a former holder (former_member_mark.hpp).
+  std::uint64_t joined_at = 0;
 
   friend bool operator==(const peer&, const peer&) = default;
 };
@@ -83,6 +86,8 @@ enum class move_step : std::uint8_t {
   /// Raft: the leader adds the joining nodes and removes the retiring nodes. Multi-writer and
   /// lease: the joining node merges with at least half of the previous replicas.
   switching,
+  /// Raft: a forced recovery compares the logs of the replicas, which neither vote nor append.
+  frozen,
 };
 
 /// The nodes of one partition or lease group, and the move that is in progress.
@@ -92,7 +97,7 @@ struct assignment {
   /// The replicas, in the order of preference. In the step `switching`, the new replicas.
   std::vector<node_id> replicas = {};
   move_step step = move_step::none;
-  /// The nodes that the move adds. Only a Raft move that reverses another move has several.
+  /// The nodes that the move adds. Only a reversal or a recovery of a Raft group has several.
   std::vector<node_id> joining = {};
   /// The replica that the move removes, or none.
   node_id leaving = {};
@@ -107,6 +112,12 @@ struct assignment {
   std::map<node_id, std::uint64_t> added_at = {};
   /// True once a move has proven that the group exists. An empty group is then never bootstrapped.
   bool is_bootstrapped = false;
+  bool is_reversal = false;  ///< True if the move leads back from a cancelled move.
+  /// The bytes of memory that the joining node sets aside for the records.
+  std::uint64_t joining_memory = 0;
+  /// Raft, in the move that ends a forced recovery: the id of the directory whose log is kept.
+  std::uint64_t surviving_disk = 0;
+  std::uint32_t recoveries = 0;  ///< The number of forced recoveries of this group.
 
   bool has_replica(node_id node) const;
   /// Returns true if `node` may have data of the partition, as a current, future or former replica.
@@ -193,6 +204,8 @@ struct cluster_view {
   std::vector<std::string> revoked_keys = {};
   /// A hash of the authority with which the cluster signs, or empty. A change starts the renewals.
   std::string authority_id = {};
+  /// True after `nodes pause`: no move starts, and the moves in progress copy no data.
+  bool are_moves_paused = false;
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;
@@ -230,6 +243,8 @@ class view_cell {
   view_ptr current() const;
   /// Makes `next` the current view. Returns false, and changes nothing, unless `next` is newer.
   bool publish(cluster_view next);
+  /// Returns the version of the first committed view since the start of the node, or 0.
+  std::uint64_t first_version() const;
   /// Records the view version in the latest heartbeat of `node`.
   void record_peer_version(node_id node, std::uint64_t version);
   /// Returns the names of the nodes that are not known to have the view `version` or a newer view.
@@ -239,6 +254,7 @@ class view_cell {
  private:
   mutable std::mutex mutex_;
   std::map<node_id, std::uint64_t> peer_versions_;
+  std::uint64_t first_version_ = 0;
   view_ptr current_ = std::make_shared<const cluster_view>(cluster_view{.version = 0});
 };
 

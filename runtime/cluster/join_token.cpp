@@ -1,14 +1,35 @@
 #include "runtime/cluster/join_token.hpp"
 
+#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <algorithm>
+#include <span>
 
 namespace understudy {
 
+namespace {
+
+/// A short suffix suffices, because a collision only makes a new node skip a seed.
+constexpr std::size_t revoked_suffix_digits = 8;
+constexpr std::size_t revoked_suffixes_max = 32;
+
+}  // namespace
+
+std::vector<std::string> revoked_suffixes_of(const cluster_view& view) {
+  const auto keys = revoked_hashes(view);
+  std::vector<std::string> suffixes;
+  for (const auto& key : std::span{keys}.last(std::min(keys.size(), revoked_suffixes_max)))
+    if (key.size() >= revoked_suffix_digits)
+      suffixes.push_back(key.substr(key.size() - revoked_suffix_digits));
+  return suffixes;
+}
+
 std::string format_join_token(const token_parts& token) {
-  return token.cluster + "." + token.authority_hash + "." + token.secret;
+  auto text = token.cluster + "." + token.authority_hash + "." + token.secret;
+  for (const auto& each : token.revoked_suffixes) text += "." + each;
+  return text;
 }
 
 result<token_parts> parse_join_token(std::string_view text) {
@@ -22,9 +43,12 @@ result<token_parts> parse_join_token(std::string_view text) {
   const auto is_256_bits = [](const std::string& part) {
     return part.size() == 64 && part.find_first_not_of("0123456789abcdef") == std::string::npos;
   };
-  if (parts.size() == 3 && is_valid_node_name(parts[0]) && is_256_bits(parts[1]) &&
-      is_256_bits(parts[2]))
-    return token_parts{parts[0], parts[1], parts[2]};
+  const auto is_suffix = [](const std::string& part) {
+    return part.size() == revoked_suffix_digits;
+  };
+  if (parts.size() >= 3 && is_valid_node_name(parts[0]) && is_256_bits(parts[1]) &&
+      is_256_bits(parts[2]) && std::all_of(parts.begin() + 3, parts.end(), is_suffix))
+    return token_parts{parts[0], parts[1], parts[2], {parts.begin() + 3, parts.end()}};
   return failure{errc::invalid_config,
                  "the join token is malformed; pass the whole last line that `nodes token` prints"};
 }

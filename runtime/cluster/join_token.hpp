@@ -9,15 +9,23 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace understudy {
 
-/// The parts of the text "CLUSTER.AUTHORITY_HASH.SECRET". The last two have 64 hexadecimal digits.
+/// The parts of the text "CLUSTER.AUTHORITY_HASH.SECRET[.REVOKED]...". The hash and the secret have
+/// 64 hexadecimal digits.
 struct token_parts {
   std::string cluster;
   std::string authority_hash;
   std::string secret;
+  /// The ends of the hashes of revoked keys. A removed node still has a valid certificate, so the
+  /// authority alone would not keep the secret from a removed node that is still a seed.
+  std::vector<std::string> revoked_suffixes = {};
 };
+
+/// Returns token_parts::revoked_suffixes for the 32 keys that `view` has revoked last.
+std::vector<std::string> revoked_suffixes_of(const cluster_view& view);
 
 std::string format_join_token(const token_parts& token);
 /// Parses the output of format_join_token(), and ignores surrounding white space. The error does

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace understudy {
 
 namespace {
@@ -13,6 +15,12 @@ namespace {
 user_table users_or_none(const std::string& text) {
   auto parsed = user_table::parse(text, "the users");
   return parsed ? std::move(*parsed) : user_table{};
+}
+
+std::string describe_rights(const user& entry) {
+  std::string text = name_of(entry.role);
+  for (const auto& each : entry.prefixes) text += "+prefix:" + escape_key(each);
+  return text;
 }
 
 }  // namespace
@@ -25,10 +33,12 @@ std::string describe_users_change(const std::string& before_text, const std::str
   for (const auto& [name, entry] : after.users()) {
     const auto* known = before.find({name});
     if (known == nullptr || known->role != entry.role || known->prefixes != entry.prefixes)
-      words.push_back(
-          fmt::format("{}:{}:{}", known == nullptr ? "add" : "set", name, name_of(entry.role)));
-    if (known != nullptr && known->secret_hashes != entry.secret_hashes)
-      words.push_back("secrets:" + name);
+      words.push_back((known == nullptr ? "add:" : "set:") + name + ":" + describe_rights(entry));
+    if (known == nullptr || known->secret_hashes == entry.secret_hashes) continue;
+    const bool has_new_secret = std::ranges::any_of(entry.secret_hashes, [known](const auto& hash) {
+      return std::ranges::count(known->secret_hashes, hash) == 0;
+    });
+    words.push_back((has_new_secret ? "rotate:" : "retire:") + name);
   }
   return fmt::format("{}", fmt::join(words, ","));
 }

@@ -61,18 +61,26 @@ void write_assignment(const assignment& from, message::ClusterView::Assignment::
     added.set(i++, version);
   }
   to.setIsBootstrapped(from.is_bootstrapped);
+  to.setIsReversal(from.is_reversal);
+  to.setJoiningMemory(from.joining_memory);
+  to.setSurvivingDisk(from.surviving_disk);
+  to.setRecoveries(from.recoveries);
 }
 
 assignment read_assignment(message::ClusterView::Assignment::Reader from) {
   assignment read{.version = from.getVersion(),
                   .replicas = read_ids(from.getReplicas()),
-                  .step = checked_enum(from.getStep(), move_step::switching),
+                  .step = checked_enum(from.getStep(), move_step::frozen),
                   .joining = read_ids(from.getJoining()),
                   .leaving = {from.getLeaving()},
                   .previous = read_ids(from.getPrevious()),
                   .retiring = read_ids(from.getRetiring()),
                   .joining_disk = from.getJoiningDisk(),
-                  .is_bootstrapped = from.getIsBootstrapped()};
+                  .is_bootstrapped = from.getIsBootstrapped(),
+                  .is_reversal = from.getIsReversal(),
+                  .joining_memory = from.getJoiningMemory(),
+                  .surviving_disk = from.getSurvivingDisk(),
+                  .recoveries = from.getRecoveries()};
   KJ_REQUIRE(!read.replicas.empty(), "a partition has no replicas");
   const auto added = from.getAddedAt();
   for (unsigned i = 0; i + 1 < added.size(); i += 2) read.added_at[{added[i]}] = added[i + 1];
@@ -85,7 +93,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .rebuild_after_ms = from.getRebuildAfterMillis(),
                     .users = read_text(from.getUsers()),
                     .revoked_keys = read_names(from.getRevokedKeys()),
-                    .authority_id = from.getAuthorityId()};
+                    .authority_id = from.getAuthorityId(),
+                    .are_moves_paused = from.getAreMovesPaused()};
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
@@ -133,6 +142,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setIsWitness(node.is_witness);
   write_names(node.file_keys, to.initFileKeys(list_size(node.file_keys)));
   write_names(node.certified_hosts, to.initCertifiedHosts(list_size(node.certified_hosts)));
+  to.setJoinedAt(node.joined_at);
 }
 
 peer read_node(message::ClusterNode::Reader from) {
@@ -151,7 +161,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .missing_groups = read_names(from.getMissingGroups()),
           .is_witness = from.getIsWitness(),
           .file_keys = read_names(from.getFileKeys()),
-          .certified_hosts = read_names(from.getCertifiedHosts())};
+          .certified_hosts = read_names(from.getCertifiedHosts()),
+          .joined_at = from.getJoinedAt()};
 }
 
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {
@@ -227,6 +238,7 @@ std::string encode_view(const cluster_view& view) {
   write_text(view.users, to.initUsers());
   write_names(view.revoked_keys, to.initRevokedKeys(list_size(view.revoked_keys)));
   to.setAuthorityId(view.authority_id);
+  to.setAreMovesPaused(view.are_moves_paused);
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());
@@ -247,7 +259,13 @@ result<cluster_view> decode_view(std::string_view bytes) {
 
 status store_view(disk& storage, const cluster_view& view, const std::string& file) {
   const auto bytes = encode_view(view);
-  return replace_file(storage, file, view_checksum(bytes) + bytes);
+  const auto stored = replace_file(storage, file, view_checksum(bytes) + bytes);
+  if (!stored || file != view_file) return stored;
+  // On a full disk, the space of the previous file suffices for the smaller size.
+  constexpr std::size_t growth_bytes = 16u << 10;
+  if (!reserve_replacement(storage, file, 2 * bytes.size() + growth_bytes))
+    (void)reserve_replacement(storage, file, bytes.size() + sizeof(XXH64_canonical_t));
+  return stored;
 }
 
 result<cluster_view> load_view(disk& storage, const std::string& file) {

@@ -37,7 +37,8 @@ std::string encode_view(const cluster_view& view);
 /// Decodes the output of encode_view(). Errors: corrupted, newer_format.
 result<cluster_view> decode_view(std::string_view bytes);
 
-/// Atomically replaces the stored view. Blocks until the view is durable.
+/// Atomically replaces the stored view. Blocks until the view is durable. Also allocates the space
+/// for the next view, because only a newer view can move replicas off a full disk.
 status store_view(disk& storage, const cluster_view& view, const std::string& file = view_file);
 /// Reads the stored view. Blocks. Errors: not_found, corrupted, newer_format, disk errors.
 result<cluster_view> load_view(disk& storage, const std::string& file = view_file);

@@ -108,6 +108,8 @@ class record_store {
     return siblings_.absent_keys().revision(key, applied_);
   }
   std::uint64_t size() const { return siblings_.size(); }
+  /// Returns the total size of the keys and of all versions.
+  std::uint64_t bytes() const { return siblings_.bytes(); }
   /// Returns how many origins have written since the last complete snapshot.
   std::size_t new_origin_count() const { return siblings_.new_writer_count(); }
   /// Scans like state::scan(), and calls visit(key, get(key)) for each record.

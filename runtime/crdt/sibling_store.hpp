@@ -78,6 +78,7 @@ class sibling_store {
   absent_revisions& absent_keys() const { return absent_keys_; }
 
   std::uint64_t size() const { return state_->size(); }
+  std::uint64_t bytes() const { return state_->bytes(); }
   /// See understudy::large_slot_bytes().
   std::size_t large_slot_bytes(std::string_view key) const;
   /// Prefetches the records with these key_hash() values. See prefetch_keys().

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <span>
 
 namespace understudy::entities {
 
@@ -149,7 +150,7 @@ std::uint64_t work_index::backlog_bytes(std::uint32_t partition, const std::stri
   return sum;
 }
 
-outbox_status work_index::status() const {
+outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
   const std::lock_guard lock{mutex_};
   outbox_status total{.blocked = blocked_};
   const auto add = [&total](const channel_backlog& backlog) {
@@ -157,7 +158,8 @@ outbox_status work_index::status() const {
     total.bytes += backlog.bytes;
     total.oldest_ms = std::min(total.oldest_ms.value_or(backlog.oldest_ms), backlog.oldest_ms);
   };
-  for (const auto& work : partitions_) {
+  const std::span all{partitions_};
+  for (const auto& work : partition ? all.subspan(*partition, 1) : all) {
     for (const auto& [name, backlog] : work.channels) add(backlog);
     // The name of an effect record starts with the time of the send.
     for (const auto& [name, queue] : work.effects)

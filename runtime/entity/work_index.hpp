@@ -133,7 +133,8 @@ class work_index {
   /// with `is_effect`, `SERVICE/EFFECT`.
   std::uint64_t backlog_bytes(std::uint32_t partition, const std::string& destination,
                               bool is_effect) const;
-  outbox_status status() const;
+  /// Returns the totals of all partitions, or only of `partition`.
+  outbox_status status(std::optional<std::uint32_t> partition = {}) const;
   /// Sets outbox_status::blocked.
   void set_blocked(std::string reason);
 

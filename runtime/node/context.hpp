@@ -9,12 +9,14 @@
 #include "runtime/caf/systems.hpp"
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/cluster/cluster_view.hpp"
+#include "runtime/cluster/link_table.hpp"
 #include "runtime/config/timing.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/handler_error_log.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/leader_table.hpp"
+#include "runtime/node/notice_board.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
 
@@ -26,6 +28,7 @@
 namespace understudy {
 
 class certificate_store;
+class disk_limit;
 class memory_limit;
 class node_settings;
 class request_scheduler;
@@ -61,6 +64,10 @@ struct node_context {
   std::shared_ptr<understudy::actor_registry> registry;
   /// The leader of each partition, as far as this node knows.
   std::shared_ptr<leader_table> leaders = std::make_shared<leader_table>();
+  /// The links between running nodes that are cut. Only the event loop accesses the table.
+  std::shared_ptr<link_table> links = std::make_shared<link_table>();
+  /// The conditions that the node's actors add to its status.
+  std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// This node's estimates of the other nodes' wall clocks.
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
   /// Lets the simulator check the invariants of running replicas. Null in a live node.
@@ -82,6 +89,9 @@ struct node_context {
   mutable std::shared_ptr<entities::entity_host> entity_host;
   /// The node's memory use and limit. Null if the node has no memory limit.
   std::shared_ptr<memory_limit> memory;
+  /// The node's disk space and reserve. The program sets this member once, before any actor
+  /// starts. May be null.
+  mutable std::shared_ptr<disk_limit> disk_space;
   /// Records the node's requests and events for the metrics and the dashboard. May be null.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// Makes the appends of all change logs durable with one sync. The program sets this member once,

@@ -26,9 +26,12 @@ struct move_report {
   /// True if the node has completed its part. A Raft leader has committed the new members. A
   /// joining node has copied or merged the data. A retiring node has handed over its entries.
   bool is_done = false;
-  std::uint64_t disk_id = 0;  ///< The id of a joining multi-writer replica's directory.
+  std::uint64_t disk_id = 0;  ///< The id of the directory of a joining or a frozen replica.
   std::uint8_t percent = 0;   ///< The share of the data that has been copied.
   std::string detail = {};    ///< What the move is waiting for, for the operator. May be empty.
+  /// Any number that grows while the copy advances. A frozen replica reports its last log index.
+  std::uint64_t progress = 0;
+  epoch last_epoch = {};  ///< The epoch of a frozen replica's last log entry.
 };
 
 /// Passes `report` to the controller, without a delivery guarantee. Repeat the report, about once
@@ -62,6 +65,11 @@ inline constexpr std::string_view concurrent_change_text =
 struct watch_view {
   caf::actor watcher;
 };
+
+/// Tells the partition manager that a link was cut or repaired, or that the disk is down to its
+/// reserve. Idle replicas would not notice.
+/// @internal
+struct conditions_changed {};
 
 /// Tells the view agent that a heartbeat of `node` has announced a newer view.
 /// @internal

@@ -74,19 +74,18 @@ void memory_limit::measure() {
 /// smaller peer, this node's records therefore also have to fit into the peer's memory.
 std::int64_t memory_limit::room_of(const peer_memory& other) const {
   const auto& reported = other.reported;
-  const auto room = other.is_up ? reported.room : reported_bytes_max;
+  const auto own_room = other.is_up ? reported.room : reported_bytes_max;
   // The limits of machines of the same type differ slightly.
-  if (reported.limit >= sample_.limit - sample_.limit / 32) return room;
-  return std::min(room,
+  if (reported.limit >= sample_.limit - sample_.limit / 32) return own_room;
+  return std::min(own_room,
                   reported.room + signed_bytes(reported.records) - signed_bytes(sample_.records));
 }
 
 std::optional<std::string> memory_limit::find_shortage(const memory_request& write) {
   unmeasured_bytes_ += write.bytes + write_overhead_bytes;
   // Measure before each rejection, so that the write after a delete succeeds.
-  if (unmeasured_bytes_ >= measure_interval_bytes || rules::memory_room(sample_) <= 0) measure();
-  if (!has_room_for(write, rules::memory_room(sample_), sample_.limit))
-    return shortage_text(node_, sample_.limit);
+  if (unmeasured_bytes_ >= measure_interval_bytes || room() <= 0) measure();
+  if (!has_room_for(write, room(), sample_.limit)) return shortage_text(node_, sample_.limit);
   for (const auto& other : peers_)
     if (!has_room_for(write, room_of(other), other.reported.limit) && write.is_replica(other.id))
       return shortage_text(other.name, other.reported.limit);
@@ -96,8 +95,7 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 std::string memory_limit::poll() {
   release_delivered_replies();
   measure();
-  const auto room = rules::memory_room(sample_);
-  memory_status next{sample_, room <= 0};
+  memory_status next{sample_, room() <= 0};
   for (const auto& other : peers_)
     if (other.is_up && room_of(other) <= 0)
       next.exhausted_peers += (next.exhausted_peers.empty() ? "" : ", ") + other.name;
@@ -107,7 +105,7 @@ std::string memory_limit::poll() {
   }
   // Hysteresis: at the limit, the room changes its sign with every few writes and deletes.
   const auto threshold = reported_exhausted_ ? rules::memory_headroom(sample_.limit) / 8 : 0;
-  const bool exhausted = room <= signed_bytes(threshold);
+  const bool exhausted = room() <= signed_bytes(threshold);
   if (std::exchange(reported_exhausted_, exhausted) == exhausted) return {};
   const auto use = " (" + mebibytes_text(sample_.used) + " of " + mebibytes_text(sample_.limit);
   return exhausted ? node_ + " has reached its memory limit" + use +
@@ -117,7 +115,7 @@ std::string memory_limit::poll() {
 }
 
 memory_report memory_limit::report() const {
-  return {sample_.limit, rules::memory_room(sample_), sample_.records};
+  return {sample_.limit, room(), sample_.records};
 }
 
 void memory_limit::on_peer_report(node_id id, const std::string& name,

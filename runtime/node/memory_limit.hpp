@@ -81,6 +81,8 @@ class memory_limit {
   /// Measures the memory and updates status(). Call with each heartbeat. Returns a message for the
   /// operator if the node has reached the limit or has recovered, and otherwise an empty string.
   std::string poll();
+  /// Keeps `bytes` free for the records that moves are still copying to this node.
+  void set_aside(std::int64_t bytes) { set_aside_ = bytes; }
   /// Returns the latest measurement for the peers.
   memory_report report() const;
   /// Records the report of a heartbeat from the peer `id`.
@@ -127,12 +129,14 @@ class memory_limit {
   };
 
   void measure();
+  std::int64_t room() const { return rules::memory_room(sample_) - set_aside_; }
   void release_delivered_replies();
   std::int64_t room_of(const peer_memory& other) const;
 
   const std::string node_;
   const std::shared_ptr<memory_probe> probe_;
   memory_sample sample_;
+  std::int64_t set_aside_ = 0;
   std::uint64_t unmeasured_bytes_ = 0;  ///< The bytes of the writes since the latest measurement.
   std::vector<peer_memory> peers_;
   /// The large frames, each with its ticket in `reply_reserve_`.

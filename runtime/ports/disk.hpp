@@ -61,6 +61,13 @@ enum class open_mode {
   create,      ///< Like read_write, but creates a missing file. Keeps existing contents.
 };
 
+/// The size of a file system in bytes. As in `df`, the blocks that are reserved for root do not
+/// count.
+struct disk_space {
+  std::uint64_t total = 0;  ///< 0 if the size is unknown or unlimited.
+  std::uint64_t available = 0;
+};
+
 /// The data directory of one node.
 class disk {
  public:
@@ -85,6 +92,9 @@ class disk {
   /// shows that the machine has not rebooted, so data that was written but not synced is still
   /// readable from the page cache.
   virtual std::uint64_t boot_id() = 0;
+  /// Returns the space of the directory's file system. Unlike the other functions, this function
+  /// only reads the kernel's counters, and may be called on the event loop.
+  virtual disk_space space() const { return {}; }
   /// Returns false if the data directory has been deleted or replaced since the disk was opened.
   virtual bool is_in_place() { return true; }
   /// Takes over the directory that is now at the configured data path, for example after the old

@@ -14,12 +14,17 @@ status replace_file(disk& storage, const std::string& path,
   auto opened = storage.open(temporary, open_mode::create);
   if (!opened) return opened.error();
   auto& fresh = **opened;
-  if (auto truncated = fresh.truncate(0); !truncated) return truncated;
   const auto bytes = content(fresh);
   if (auto written = fresh.write_at(0, std::as_bytes(std::span{bytes})); !written) return written;
+  if (auto truncated = fresh.truncate(bytes.size()); !truncated) return truncated;
   if (auto synced = fresh.sync(); !synced) return synced;
   if (auto renamed = storage.rename(temporary, path); !renamed) return renamed;
   return storage.sync_directory(parent_of(path));
+}
+
+status reserve_replacement(disk& storage, const std::string& path, std::uint64_t bytes) {
+  auto opened = storage.open(path + ".new", open_mode::create);
+  return opened ? (*opened)->reserve(bytes) : opened.error();
 }
 
 result<std::string> read_whole_file(disk& storage, const std::string& path, std::size_t bytes_max) {

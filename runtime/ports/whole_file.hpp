@@ -20,6 +20,8 @@ status replace_file(disk& storage, const std::string& path, std::string_view con
 /// new file, so that the content can include the file's identity (see file::birth_time()).
 status replace_file(disk& storage, const std::string& path,
                     const std::function<std::string(const file&)>& content);
+/// Allocates `bytes` for the next replace_file() of `path`, which then succeeds on a full disk.
+status reserve_replacement(disk& storage, const std::string& path, std::uint64_t bytes);
 
 /// Returns the content of the file at `path`, truncated to `bytes_max` bytes. Returns not_found if
 /// the file does not exist.

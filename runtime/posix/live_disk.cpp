@@ -10,6 +10,7 @@
 #include <fstream>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
@@ -184,6 +185,13 @@ bool live_disk::holds_current_lock() const {
   if (!lock_ || ::fstat(lock_.get(), &locked) != 0) return true;
   if (::stat(full_path("lock").c_str(), &current) != 0) return errno != ENOENT && errno != ENOTDIR;
   return locked.st_ino == current.st_ino && locked.st_dev == current.st_dev;
+}
+
+disk_space live_disk::space() const {
+  struct statvfs about {};
+  if (::statvfs(root_.c_str(), &about) != 0 || about.f_blocks == 0) return {};
+  return {(about.f_blocks - about.f_bfree + about.f_bavail) * about.f_frsize,
+          about.f_bavail * about.f_frsize};
 }
 
 bool live_disk::is_in_place() {

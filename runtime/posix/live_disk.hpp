@@ -47,6 +47,7 @@ class live_disk final : public disk {
   status rename(const std::string& from, const std::string& to) override;
   status remove(const std::string& path) override;
   status sync_directory(const std::string& directory) override;
+  disk_space space() const override;
   /// Returns false if the data directory's lock file has been deleted or replaced, or if a
   /// directory that make_directory() created has disappeared.
   bool is_in_place() override;

@@ -68,6 +68,9 @@ class request_budget {
     throw_if_stopped();
   }
 
+  /// Returns true if the handler has reached a limit.
+  bool has_stopped() const { return stopped_by_ != nullptr; }
+
   /// Stops a read-only request.
   void require_writable();
   /// Charges a change whose key and value have `bytes`.

@@ -1,11 +1,13 @@
 """Starts the nodes of any program as processes on loopback, for the tests and benchmarks that are written in Python."""
 
 import contextlib
+import functools
 import http.client
 import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
@@ -43,9 +45,17 @@ def free_port():
     raise RuntimeError("no free port on loopback")
 
 
-def request(port, method, path, body=None, headers=None):
-    """Returns the status and the JSON of the response, or (None, None) if there is no response."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
+def free_ports(count):
+    """Claims `count` consecutive ports, and returns the first."""
+    while (ports := [free_port() for _ in range(count)])[-1] != ports[0] + count - 1:
+        pass
+    return ports[0]
+
+
+def request(port, method, path, body=None, headers=None, *, tls=None, timeout_s=PATIENCE_S):
+    """Returns the status and the JSON of the response, or (None, None) if there is no response. `tls` is an SSLContext."""
+    connect = functools.partial(http.client.HTTPSConnection, context=tls) if tls else http.client.HTTPConnection
+    connection = connect("127.0.0.1", port, timeout=timeout_s)
     try:
         connection.request(method, path, None if body is None else json.dumps(body), headers or {})
         response = connection.getresponse()
@@ -62,15 +72,16 @@ class Cluster:
     Use the cluster in a `with` statement, whose end kills the nodes, and prints their last output after a failure.
     """
 
-    def __init__(self, program, settings, nodes="abc", *, name="test", redis=False, tls=False, node_settings=None, joiners=()):
+    def __init__(self, program, settings, nodes="abc", *, name="test", redis=False, tls=False, node_settings=None, joiners=(),
+                 ports_per_address=1):
         """`settings` continues the table [cluster], and `node_settings` maps a node to further lines of its table.
         The file does not list the `joiners`, which start with `run --join`. With `tls`, the caller creates certs/NODE."""
         self.program, self.processes, self.seed = pathlib.Path(program).resolve(), {}, nodes[0]
         self.temporary = tempfile.TemporaryDirectory(prefix="understudy-cluster-", ignore_cleanup_errors=True)
         self.directory = pathlib.Path(self.temporary.name)
         self.config, self.joiners, self.has_tls = self.directory / "cluster.toml", joiners, tls
-        self.link_ports, self.ports = ({node: free_port() for node in (*nodes, *joiners)} for _ in range(2))
-        self.redis_ports = {node: free_port() for node in self.ports if redis}
+        self.link_ports, self.ports = ({node: free_ports(ports_per_address) for node in (*nodes, *joiners)} for _ in range(2))
+        self.redis_ports = {node: free_ports(ports_per_address) for node in self.ports if redis}
         text = f'[cluster]\nname = "{name}"\n{settings}\n'
         for node in nodes:
             text += f'[[node]]\nname = "{node}"\n' + "".join(f'{key} = "{value}"\n' for key, value in self._locations(node))
@@ -95,14 +106,15 @@ class Cluster:
         if self.has_tls:
             yield "tls", f"certs/{node}"
 
-    def start(self, nodes):
+    def start(self, nodes, *further_options, wrapper=(), **popen_options):
+        """`wrapper` is a command that executes its further arguments in the same process, such as `env`."""
         for node in nodes:
             options = ["--config", self.config.name]
             if node in self.joiners:
                 options = [f"--join=127.0.0.1:{self.link_ports[self.seed]}", *(f"--{key}={value}" for key, value in self._locations(node))]
             with open(self.directory / f"{node}.log", "ab") as log:
-                self.processes[node] = subprocess.Popen([self.program, "run", "--node", node, *options], cwd=self.directory,
-                                                        stdout=log, stderr=log)
+                self.processes[node] = subprocess.Popen([*wrapper, self.program, "run", "--node", node, *options, *further_options],
+                                                        cwd=self.directory, stdout=log, stderr=log, **popen_options)
 
     def kill(self, node):
         process = self.processes.pop(node)
@@ -130,9 +142,17 @@ class Cluster:
         with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[node]}{path}", timeout=PATIENCE_S) as response:
             return response.read().decode()
 
+    @functools.cached_property
+    def _tls_context(self):
+        return ssl.create_default_context(cafile=self.directory / "certs/ca.crt") if self.has_tls else None
+
+    def request(self, node, *arguments, **options):
+        """Like request(), but takes a node, and uses TLS if the cluster does."""
+        return request(self.ports[node], *arguments, tls=self._tls_context, **options)
+
     def overview(self, node):
         """Returns the JSON of GET /api/v1/cluster, or None."""
-        status, cluster = request(self.ports[node], "GET", "/api/v1/cluster")
+        status, cluster = self.request(node, "GET", "/api/v1/cluster")
         return cluster if status == 200 else None
 
     def wait_until(self, what, condition, **pace):

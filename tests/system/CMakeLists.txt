@@ -33,7 +33,12 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT UNDERSTUDY_SANITIZE)
                       COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/commands/hardening_test.sh $<TARGET_FILE:kv>)
 endif()
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
+understudy_test_run(repair_commands LABEL cluster COST 45
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
+understudy_test_run(repair_resources LABEL net COST 55
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/resources_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
+set_tests_properties(repair_resources PROPERTIES SKIP_RETURN_CODE 77)
 
-foreach(folder dashboard determinism docs metrics package)
+foreach(folder dashboard determinism docs metrics package soak)
   add_subdirectory(${folder})
 endforeach()

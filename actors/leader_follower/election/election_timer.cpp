@@ -1,6 +1,7 @@
 #include "actors/leader_follower/election/election_timer.hpp"
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/leader_follower/recovery/frozen.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 
@@ -112,7 +113,8 @@ bool can_campaign(follower_actor* self) {
       self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_campaigns);
   return is_electable && store.recovery.can_vote() &&
          !(store.recovery.witness && !mutant(bug::witness_campaigns)) &&
-         store.configurations.can_campaign(self->node().id, store.commit);
+         store.configurations.can_campaign(self->node().id, store.commit) &&
+         !awaits_kept_replica(self->group(), store, self->node().id);
 }
 
 /// The heartbeat monitor usually detects a failed leader before the election timeout expires. The

@@ -5,6 +5,7 @@
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <climits>
 #include <tuple>
 #include <utility>
 
@@ -96,6 +97,19 @@ bool has_preferred_leader(const group& spec) {
   return !spec.partition.is_sole() || !spec.priorities().empty();
 }
 
+/// Marks the voters that reach fewer nodes than the best voter that may lead.
+void mark_cut_off_voters(const role_base& self, rules::assigned_order& order) {
+  const auto& links = *self.node().links;
+  if (!links.has_cut_links()) return;
+  auto fewest = UINT_MAX;
+  for (const auto node : self.configuration().voters())
+    if (!self.configuration().is_witness(node) && self.group().priority(node) > 0 &&
+        links.is_running(node))
+      fewest = std::min(fewest, links.cut_links(node));
+  for (const auto node : self.configuration().voters())
+    if (links.cut_links(node) > fewest) order.departures[node] = rules::departure::cut_off;
+}
+
 rules::assigned_order assigned_order_of(const role_base& self) {
   const auto& spec = self.group();
   const auto view = spec.views->current();
@@ -103,6 +117,7 @@ rules::assigned_order assigned_order_of(const role_base& self) {
   for (const auto& each : view->nodes)
     if (each.membership != node_membership::active)
       order.departures[each.id] = rules::departure::draining;
+  mark_cut_off_voters(self, order);
   const auto* assigned = view->find_assignment(spec.service.name(), spec.partition.index);
   if (assigned == nullptr) return order;
   if (view->priorities.empty() || view->placements.at(spec.service.name()).replication_factor != 0)

@@ -4,8 +4,9 @@
 ///
 /// Each partition has a preference order of the voters, which every node computes identically. The
 /// order follows these criteria, from the strongest to the weakest:
-/// 1. Draining nodes come after active nodes, and retiring replicas come last. Such a leader hands
-///    over without delay, even if an operator has chosen that leader.
+/// 1. Active nodes come first, then draining nodes, then nodes with more cut links than another
+///    voter (link_table.hpp), and retiring replicas last. Such a leader hands over without delay,
+///    even if an operator has chosen that leader.
 /// 2. A higher election priority comes first. Nodes with priority 0 never lead.
 /// 3. The order of the replicas in the assignment, which the planner balances.
 /// 4. A rotation: the first choice rotates from partition to partition. Among partitions with the
@@ -45,7 +46,7 @@ using priority_map = std::map<node_id, unsigned>;
 unsigned priority_of(node_id node, const priority_map& priorities);
 
 /// How urgently a node should give up its leadership.
-enum class departure : std::uint8_t { none, draining, retiring };
+enum class departure : std::uint8_t { none, draining, cut_off, retiring };
 
 /// The criteria of the leader order that come from a partition's assignment.
 struct assigned_order {
@@ -109,7 +110,7 @@ class leader_balancer {
   time_point eligible_since_;
   /// Delay from `eligible_since_` to the next attempt to transfer leadership to `preferred_`.
   duration backoff_{};
-  /// True if the leader is draining or retiring, and `preferred_` stays longer.
+  /// True if the leader has a more urgent `departure` than `preferred_`.
   bool is_departing_ = false;
 };
 

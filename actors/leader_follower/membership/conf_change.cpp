@@ -79,7 +79,8 @@ conf_change_decision conf_changer::evaluate(const conf_change_request& request) 
     return {conf_change_verdict::retry_later, "a leadership transfer is in progress", {}};
   if (pending_ && request.round == 0)
     return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
-  if (self_->log().is_full())
+  // Only a move can relieve a full disk, so a change may use the space that is left for deletes.
+  if (constexpr std::uint64_t entry_bytes_max = 4096; !self_->log().has_room(entry_bytes_max))
     return {
         conf_change_verdict::rejected, "no space left on the leader's disk, free some space", {}};
   return rules::check_conf_change(self_->configuration(), request.change,
@@ -142,7 +143,8 @@ void conf_changer::apply_configuration() {
     f.membership = current.find(f.node) == nullptr ? follower_membership::removed
                    : current.is_voter(f.node)      ? follower_membership::voter
                                                    : follower_membership::learner;
-    if (f.membership != follower_membership::learner || !target ||
+    // The survivors of a forced recovery catch up like voters, even while the moves are paused.
+    if (f.membership != follower_membership::learner || !target || target->surviving_disk != 0 ||
         !rules::is_joining(*target, f.node))
       f.copy.reset();
     else if (!f.copy)

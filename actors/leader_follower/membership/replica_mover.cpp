@@ -4,6 +4,7 @@
 #include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/disk_limit.hpp"
 
 #include <algorithm>
 
@@ -29,6 +30,11 @@ std::uint8_t percent_copied(leader_actor* self, const tracked_follower& learner)
   return static_cast<std::uint8_t>(base + (copied_percent - base) * (match - compacted) / entries);
 }
 
+bool lacks_room(leader_actor* self, node_id node) {
+  const auto& space = self->node().disk_space;
+  return space && !space->find_shortage({&node, 1}, 0, false).empty();
+}
+
 /// Returns why `learner` is not ready for the promotion, or an empty string.
 std::string describe_unready(leader_actor* self, const assignment& target,
                              const tracked_follower& learner) {
@@ -42,7 +48,8 @@ std::string describe_unready(leader_actor* self, const assignment& target,
   if (learner.disk.is_recovering() || learner.progress.match() < self->configuration().index() ||
       learner.sync.lag(contact.last_reply_at(), self->now()) >
           self->group().acknowledge.in_sync_lag)
-    return "copying the records to " + name;
+    return lacks_room(self, learner.node) ? "the disk of " + name + " is full"
+                                          : "copying the records to " + name;
   // Suppose that one move removed d, and this move adds d again. If d has missed both views, d
   // still runs its old replica, which may look caught up. But d deletes that replica when the new
   // view arrives. If d were a voter by then, it would forget its votes and acknowledged entries.
@@ -62,6 +69,7 @@ void promote_if_ready(leader_actor* self, const assignment& target, const raft_m
                       move_report& report) {
   const auto& learner = *self->state.find(step.node);
   report.percent = percent_copied(self, learner);
+  report.progress = learner.progress.match().value + snapshot_sender::bytes_sent(self, step.node);
   report.detail = describe_unready(self, target, learner);
   if (report.detail.empty())
     report.detail = request_change(self, step, conf_change_action::promote);
@@ -85,6 +93,8 @@ void advance(leader_actor* self) {
   switch (step.what) {
     case step_action::none: return;
     case step_action::add_learner:
+      if (!self->node().has_node(step.node))
+        return;  // The node is lost, and the move will be cancelled.
       report.percent = 0;
       report.detail = request_change(self, step, conf_change_action::add);
       break;

@@ -1,6 +1,7 @@
 #include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/leader.hpp"
 
 #include <utility>
 
@@ -22,15 +23,28 @@ std::string join_member_names(const role_base& self, const std::set<node_id>& no
 
 std::string quorum_loss_text(const role_base& self, const std::set<node_id>& recovering) {
   return self.group().name + " has lost its quorum: " + join_member_names(self, recovering) +
-         ", a majority, lost their disks or unsynced writes. Restore these disks. If the disks "
-         "are permanently lost, run `recover` on a node that has the data "
-         "(docs/operate/recovery.md)";
+         " lost their disks or unsynced writes";
+}
+
+/// Names the voters that keep `self` from committing, each with the cause.
+std::string describe_followers(leader_actor* self) {
+  std::string text;
+  for (const auto& f : self->state.followers) {
+    const bool lags = f.progress.match() <= self->store().commit &&
+                      self->store().commit < self->log().last_index();
+    if (!f.is_voter() || !(lags || f.disk.is_recovering())) continue;
+    const auto name = self->name_of(f.node);
+    text += (text.empty() ? "" : ", ") + (f.disk.is_recovering() ? name + " is recovering"
+                                          : f.disk.is_full() ? "the disk of " + name + " is full"
+                                                             : name + " stores no entries");
+  }
+  return text.empty() ? "the disk of " + self->node().name + " stores no entries" : text;
 }
 
 }  // namespace
 
-void quorum_loss_detector::evaluate(const role_base& self) {
-  if (recovering_.size() < rules::majority(self.configuration().voter_count())) {
+void quorum_loss_detector::evaluate(const role_base& self, std::size_t needed) {
+  if (recovering_.empty() || recovering_.size() + needed <= self.configuration().voter_count()) {
     lost_since_.reset();
     reason_.clear();
     return;
@@ -38,12 +52,32 @@ void quorum_loss_detector::evaluate(const role_base& self) {
   if (!lost_since_) lost_since_ = self.now();
   if (!reason_.empty() || self.now() - *lost_since_ < report_delay) return;
   reason_ = quorum_loss_text(self, recovering_);
-  self.node().ports.log->write(self.group().node_event_severity(), reason_);
+  self.node().ports.log->write(self.group().node_event_severity(),
+                               reason_ +
+                                   ". Restore these disks. If the disks are permanently lost, run "
+                                   "`recover` (docs/operate/recovery.md)");
 }
 
-void quorum_loss_detector::set_recovering(const role_base& self, std::set<node_id> voters) {
-  recovering_ = std::move(voters);
-  evaluate(self);
+void quorum_loss_detector::check_followers(leader_actor* self) {
+  const auto voters = self->configuration().voter_count();
+  const auto commit = self->store().commit;
+  auto counting = voters;
+  recovering_.clear();
+  for (const auto& f : self->state.followers) {
+    if (!f.is_voter() || !f.disk.is_recovering()) continue;
+    --counting;
+    if (!f.disk.has_intact_votes()) recovering_.insert(f.node);
+  }
+  evaluate(*self, commit >= self->state.epoch_start_index ? rules::admission_quorum(voters)
+                                                          : rules::majority(voters));
+  if (std::exchange(commit_, commit) != commit || commit == self->log().last_index())
+    committed_at_.reset();
+  if (!committed_at_ && commit < self->log().last_index()) committed_at_ = self->now();
+  const auto announced = std::exchange(commit_obstacle_, {});
+  if (counting < rules::majority(voters) ||
+      (committed_at_ && self->now() - *committed_at_ >= report_delay))
+    commit_obstacle_ = self->group().name + " cannot commit: " + describe_followers(self);
+  if (commit_obstacle_ != announced) self->announce_leader(self->node().id, commit_obstacle_);
 }
 
 void quorum_loss_detector::poll_voters(role_base& self, std::uint64_t attempt) {
@@ -73,16 +107,21 @@ void quorum_loss_detector::handle_reply(const role_base& self,
     recovering_.erase(from.node);
   else
     recovering_.insert(from.node);
-  evaluate(self);
+  evaluate(self, rules::majority(self.configuration().voter_count()));
 }
 
-std::string quorum_loss_detector::reason(const role_base& self) const {
+void quorum_loss_detector::fill_status(const role_base& self,
+                                       message::ServiceStatus::Builder status) const {
   const auto voters = self.configuration().voter_count();
   const auto needed = rules::majority(voters);
-  if (!reason_.empty() || unreachable_.size() + needed <= voters) return reason_;
-  return self.group().name + " has no leader: " + join_member_names(self, unreachable_) +
-         (unreachable_.size() == 1 ? " is" : " are") + " unreachable, and " +
-         std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed";
+  status.setCannotCommit(cannot_commit());
+  status.setQuorumLost(!reason_.empty());
+  if (!reason_.empty()) return status.setReason(reason_);
+  if (cannot_commit()) return status.setReason(commit_obstacle_);
+  if (unreachable_.size() + needed <= voters) return;
+  status.setReason(self.group().name + " has no leader: " + join_member_names(self, unreachable_) +
+                   (unreachable_.size() == 1 ? " is" : " are") + " unreachable, and " +
+                   std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed");
 }
 
 }  // namespace understudy::raft

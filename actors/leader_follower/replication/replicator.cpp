@@ -69,6 +69,14 @@ log_index unelectable_send_limit(leader_actor* self) {
   return limit;
 }
 
+void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
+  rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
+  if (!self->state.is_moving) return;
+  const auto& members = self->configuration();
+  auto voters = body.initVoters(static_cast<unsigned>(members.voter_count()));
+  for (unsigned i = 0; i < voters.size(); ++i) voters.set(i, members.nodes()[i].value);
+}
+
 encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
                              const tracked_follower& follower, bool overtakes = false) {
   if (!entries.empty() && is_unelectable(self, follower)) {
@@ -82,7 +90,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
   const auto bytes = encoded_size(entries);
   // Size the first segment to fit the whole message. A message with several segments needs an extra
   // copy and is slower to read.
-  constexpr std::size_t head_words = 10;
+  constexpr std::size_t head_words = 11;
   constexpr std::size_t mark_words = 3;
   const auto words = head_words + (entries.empty() ? mark_words * self->state.followers.size() : 0);
   auto copied = bytes;
@@ -102,10 +110,8 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
         body.setQuiesce(self->state.quiescence.is_requested() && entries.empty());
         body.setWitness(follower.witness);
         body.setTimeMillis(self->group_time_ms());
-        if (entries.empty())
-          return rollback_detector::fill_positions(
-              rollback_detector::positions_from_progress(*self), body);
-        set_entries(body, entries);
+        body.setCannotCommit(self->state.quorum_loss.cannot_commit());
+        entries.empty() ? fill_heartbeat(self, body) : set_entries(body, entries);
       },
       copied / sizeof(capnp::word) + words, std::move(owners));
   return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
@@ -121,6 +127,7 @@ transfer_budget* budget_for(leader_actor* self, const tracked_follower& peer) {
 bool waits_for_budget(leader_actor* self, tracked_follower& peer) {
   const auto* budget = budget_for(self, peer);
   if (budget == nullptr) return false;
+  if (self->node().view()->are_moves_paused) return true;
   if (!peer.copy->next_send_at) peer.copy->next_send_at = budget->available_at();
   return *peer.copy->next_send_at > self->now() + self->node().timing.leader_heartbeat;
 }
@@ -245,9 +252,10 @@ namespace {
 /// Records the state of the follower's disk from `reply`. Returns false if the reply was sent from
 /// a data directory that the follower has since lost.
 bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply) {
-  follower_disk::report disk{reply.getDiskId(), reply.getIncarnation(), reply.getDiskFull(),
-                             reply.getRecovering() && !mutant(bug::recovering_counted),
-                             reply.getAddedAt()};
+  follower_disk::report disk{
+      reply.getDiskId(),   reply.getIncarnation(),
+      reply.getDiskFull(), reply.getRecovering() && !mutant(bug::recovering_counted),
+      reply.getAddedAt(),  reply.getVotesIntact()};
   const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
   if (is_other_disk && reply.getRecovering()) {
     follower.disk.on_replaced(!reply.getLastVoteIntact());
@@ -409,8 +417,7 @@ duration time_since_contact(leader_actor* self, const tracked_follower& follower
 }
 
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
-  if (const auto reason = self->state.quorum_loss.reason(*self); !reason.empty())
-    status.setReason(reason);
+  self->state.quorum_loss.fill_status(*self, status);
   const auto last = self->log().last_index().value;
   auto list = status.initReplicas(static_cast<unsigned>(self->state.followers.size()));
   for (unsigned i = 0; i < list.size(); ++i) {

@@ -85,6 +85,7 @@ class follower_disk {
     bool recovering = false;
     /// The assignment version that has added the replica. 0 if the follower is a voter.
     std::uint64_t added_at = 0;
+    bool votes_intact = false;  ///< While recovering: true if any leader can readmit the follower.
   };
   /// The conditions under which a recovering follower counts toward quorums again.
   struct admission_barrier {
@@ -97,6 +98,7 @@ class follower_disk {
   std::uint64_t added_at() const { return last_.added_at; }
   bool is_full() const { return last_.full; }
   bool is_recovering() const { return last_.recovering; }
+  bool has_intact_votes() const { return last_.votes_intact; }
   /// Returns true if the follower lost its disk, including its votes, during this epoch.
   bool has_lost_votes() const { return votes_lost_; }
   /// Returns nullopt until the follower requests admission with the current data directory.

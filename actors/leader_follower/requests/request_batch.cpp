@@ -1,6 +1,7 @@
 #include "actors/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/disk_admission.hpp"
 #include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "runtime/coverage.hpp"
@@ -42,6 +43,16 @@ auto stores_records(const batch_limits& limits) {
   return [members = limits.members](node_id node) {
     return members != nullptr && members->find(node) != nullptr && !members->is_witness(node);
   };
+}
+
+/// Returns the rejection for `view` if the members lack the memory or the disk space, or nullopt.
+std::optional<rejection> check_room(const node_context& node, const request_view& view,
+                                    std::uint64_t request_type, const batch_limits& limits) {
+  auto refused = check_memory(node, view, request_type, stores_records(limits));
+  return refused || limits.members == nullptr
+             ? refused
+             : check_disks(node, view, request_type,
+                           std::span{limits.members->nodes()}.first(limits.members->voter_count()));
 }
 
 }  // namespace
@@ -240,7 +251,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
         session, sequence,
         {message::Reason::DISK_FULL,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
-  if (auto refused = check_memory(node_, view, request.getType(), stores_records(limits)))
+  if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
   if (limits.is_overloaded() && !use_backlog_reserve(request.getUser(), total_bytes, next_index))
     return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
@@ -304,7 +315,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = understudy::execute(group_.service, periodic, view, node_, limits.request_bytes);
   if (outcome.error) return outcome;
-  if (check_memory(node_, view, 0, stores_records(limits))) return {};  // Skip this run.
+  if (check_room(node_, view, 0, limits)) return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

@@ -92,23 +92,29 @@ struct snapshot_manager::chunk_writer {
 
 snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
                                    std::vector<snapshot_info> found)
-    : ports_(node_ports), files_(std::move(files)), retained_(std::move(found)) {}
+    : ports_(node_ports),
+      files_(std::move(files)),
+      retained_(std::move(found)),
+      newest_data_bytes_(retained_.empty() ? 0 : retained_.front().bytes) {}
 
 snapshot_manager::~snapshot_manager() {
   if (owner_token_) owner_token_->self = nullptr;
 }
 
-void snapshot_manager::attach(caf::actor owner, replica_store& store, const group_limits& limits) {
+void snapshot_manager::attach(caf::actor owner, replica_store& store, const group_limits& limits,
+                              std::shared_ptr<disk_limit> space) {
   if (owner_token_) owner_token_->self = nullptr;
   owner_token_ = std::make_shared<owner_token>(owner_token{this});
   owner_ = std::move(owner);
   store_ = &store;
   limits_ = limits;
+  space_ = std::move(space);
   pinned_.clear();
   requested_until_ = {};
   if (phase_ != phase::idle) coverage_mark(coverage_point::snapshot_aborted);
   phase_ = phase::idle;
   writer_.reset();
+  reserved_space_.reset();
   schedule_retention_check();
 }
 
@@ -158,6 +164,18 @@ bool snapshot_manager::is_redundant(const snapshot_info& info) const {
          !is_requested();
 }
 
+bool snapshot_manager::is_disk_tight() const {
+  return store_->log->is_full() || (space_ && space_->is_exhausted());
+}
+
+/// Returns false if the snapshot must wait for disk space.
+bool snapshot_manager::reserve_space(bool has_records) {
+  // On a full disk, the reserve is gone, and a snapshot can only help.
+  if (!space_ || !has_records || store_->log->is_full()) return true;
+  reserved_space_ = space_->reserve_for_snapshot(store_->state->bytes());
+  return reserved_space_ != nullptr;
+}
+
 bool snapshot_manager::is_due() const {
   const auto* last = newest();
   // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
@@ -174,26 +192,32 @@ bool snapshot_manager::is_due() const {
   return store_->bytes_since_snapshot >= std::max(limits_.snapshot_bytes, bytes_min);
 }
 
-/// Returns true if the disk is full and a snapshot would probably free more log space than the
-/// snapshot occupies, judging by the previous snapshot's size. Returns false during a snapshot
-/// transfer, which blocks compaction.
+/// Returns true if the disk is tight, and a snapshot would free more space than it occupies. The
+/// snapshot of a disk-based engine holds no records, but flushes the deletes, whose space the
+/// engine then frees. Returns false during a snapshot transfer, which blocks compaction.
 bool snapshot_manager::would_free_space() const {
-  if (!store_->log->is_full() || stored() != nullptr || !pinned_.empty()) return false;
-  const auto* last = newest();
-  const auto bytes_per_record =
-      last == nullptr || last->records == 0 ? 0 : last->bytes / last->records;
-  return bytes_per_record * store_->state->size() < store_->log->sealed_bytes();
+  if (!is_disk_tight() || !pinned_.empty()) return false;
+  const auto data = store_->state->bytes();
+  if (stored() != nullptr)
+    return !store_->log->is_full() &&
+           (store_->log->sealed_bytes() > 0 || data + data / 32 < newest_data_bytes_);
+  return data + data / 32 + limits_.log.segment_bytes / 4 <
+         store_->log->sealed_bytes() + newest_data_bytes_;
 }
 
 void snapshot_manager::advance() {
   if (!owner_) return;
+  if (stored() != nullptr)
+    newest_data_bytes_ = std::max(newest_data_bytes_, store_->state->bytes());
   // On a full disk, drop the entries kept only for retention.
-  if (store_->log->is_full()) compact();
+  if (is_disk_tight()) compact();
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
   const bool can_start =
       store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
-  if (phase_ == phase::idle && needs_sendable && can_start) return start_full();
-  if (phase_ == phase::idle && is_due()) return start_periodic();
+  if (phase_ == phase::idle && needs_sendable && can_start && reserve_space(true))
+    return start_full();
+  if (phase_ == phase::idle && is_due() && reserve_space(stored() == nullptr))
+    return start_periodic();
   if (phase_ == phase::awaiting_log_sync &&
       store_->log->synced_index() >= current_.consistent_index)
     finalize();
@@ -216,6 +240,7 @@ void snapshot_manager::start_periodic() {
   auto* on_disk = stored();
   prepare(on_disk != nullptr ? on_disk->name() : store_name{});
   store_->bytes_since_snapshot = 0;
+  newest_data_bytes_ = store_->state->bytes();
   const auto& members = store_->configurations.at(current_.id.index);
   if (on_disk == nullptr) {
     writer_->bytes = encode_snapshot_prefix(current_, store_->sessions, store_->history, members);
@@ -325,6 +350,7 @@ void snapshot_manager::on_finalized() {
   coverage_mark(coverage_point::snapshot_created);
   phase_ = phase::idle;
   writer_.reset();
+  reserved_space_.reset();
   ports_.log->write(severity::info, "snapshot_taken",
                     {{"index", current_.id.index.value},
                      {"consistent_index", current_.consistent_index.value},
@@ -340,6 +366,7 @@ void snapshot_manager::abort(failure error) {
   ports_.log->write(severity::warning, "snapshot_failed", {{"error", error.text}});
   phase_ = phase::idle;
   writer_.reset();
+  reserved_space_.reset();
   store_->bytes_since_snapshot = force_snapshot_bytes;
   const bool full = error.code == errc::disk_full;
   not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
@@ -356,9 +383,10 @@ void snapshot_manager::abort(failure error) {
 void snapshot_manager::add(snapshot_info installed) {
   installed.installed = true;
   // Abandon any snapshot in progress, because the installation has replaced the state.
-  if (owner_token_) attach(owner_, *store_, limits_);
+  if (owner_token_) attach(owner_, *store_, limits_, space_);
   std::erase_if(retained_, [&](const snapshot_info& s) { return s.id == installed.id; });
   retained_.insert(retained_.begin(), installed);
+  newest_data_bytes_ = installed.bytes;
   store_->bytes_since_snapshot = 0;
   compact();
 }
@@ -398,11 +426,11 @@ void snapshot_manager::compact() {
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
   if (mutant(bug::log_compacted_beyond_snapshot)) up_to = store_->log->synced_index();
   store_->log->compact(std::min(up_to, store_->log->synced_index()),
-                       store_->log->is_full() ? log_retention{0, {}} : limits_.retention);
+                       is_disk_tight() ? log_retention{0, {}} : limits_.retention);
   const auto first = store_->log->first_index();
   std::vector<std::string> obsolete;
   for (std::size_t i = retained_.size(); i-- > 1;) {
-    const bool log_reaches = i == 1 && retained_[i].id.index.next() >= first;
+    const bool log_reaches = i == 1 && !is_disk_tight() && retained_[i].id.index.next() >= first;
     const bool retain = log_reaches || (is_requested() && &retained_[i] == newest_sendable());
     if (pinned_.contains(retained_[i].id) || (retain && !is_redundant(retained_[i]))) continue;
     obsolete.push_back(path_of(*files_, retained_[i]));

@@ -20,6 +20,7 @@
 /// Invariant: the log is never compacted beyond the newest snapshot.
 
 #include "actors/leader_follower/group.hpp"
+#include "runtime/node/disk_limit.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
@@ -41,8 +42,9 @@ class snapshot_manager {
   snapshot_manager& operator=(const snapshot_manager&) = delete;
 
   /// Makes the role actor `owner` the receiver of all callbacks. Abandons any snapshot in progress
-  /// and undoes all calls to pin().
-  void attach(caf::actor owner, replica_store& store, const group_limits& limits);
+  /// and undoes all calls to pin(). `space` may be null.
+  void attach(caf::actor owner, replica_store& store, const group_limits& limits,
+              std::shared_ptr<disk_limit> space = {});
   /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
   /// became durable.
   void advance();
@@ -81,6 +83,8 @@ class snapshot_manager {
   }
   persistent_state* stored() const;
   const snapshot_info* newest_sendable() const;
+  bool is_disk_tight() const;
+  bool reserve_space(bool has_records);
   bool is_due() const;
   bool would_free_space() const;
   bool is_requested() const;
@@ -103,11 +107,14 @@ class snapshot_manager {
   understudy::ports ports_;
   std::shared_ptr<log_files> files_;
   std::vector<snapshot_info> retained_;  ///< Newest first.
+  std::uint64_t newest_data_bytes_;      ///< The size of the records in the newest snapshot.
   std::multiset<snapshot_id> pinned_;
   std::shared_ptr<owner_token> owner_token_;
   caf::actor owner_;
   replica_store* store_ = nullptr;
   group_limits limits_;
+  std::shared_ptr<disk_limit> space_;
+  std::shared_ptr<void> reserved_space_;  ///< Held while a snapshot is in progress.
 
   phase phase_ = phase::idle;
   snapshot_info current_;  ///< The snapshot in progress.

@@ -22,6 +22,10 @@ outgoing_snapshot* find_transfer(leader_actor* self, node_id to) {
   return nullptr;
 }
 
+bool is_paused(leader_actor* self, const tracked_follower& peer) {
+  return peer.copy && self->node().move_budget && self->node().view()->are_moves_paused;
+}
+
 void finish(leader_actor* self, outgoing_snapshot& transfer) {
   if (!transfer.is_witness) self->store().snapshots->unpin(transfer.upload->id());
   std::erase_if(self->state.snapshot_transfers,
@@ -119,6 +123,7 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
 }  // namespace
 
 void maybe_start(leader_actor* self, tracked_follower& peer) {
+  if (is_paused(self, peer)) return;
   auto* manager = self->store().snapshots.get();
   if (!peer.witness && (manager == nullptr || manager->request_sendable() == nullptr)) return;
   if (auto* transfer = find_transfer(self, peer.node)) {
@@ -150,7 +155,7 @@ void tick(leader_actor* self, duration timeout) {
     const bool unreachable = replicator::time_since_contact(self, *follower) > timeout;
     if (unreachable) coverage_mark(coverage_point::snapshot_transfer_aborted);
     const auto needed_until = std::max(transfer.catch_up_index, upload.id().index);
-    if (unreachable || follower->progress.match() >= needed_until ||
+    if (unreachable || is_paused(self, *follower) || follower->progress.match() >= needed_until ||
         upload.current_state() == upload_state::unreadable)
       finish(self, transfer);
     else
@@ -160,6 +165,11 @@ void tick(leader_actor* self, duration timeout) {
 
 void cancel(leader_actor* self, node_id to) {
   if (auto* transfer = find_transfer(self, to)) finish(self, *transfer);
+}
+
+std::uint64_t bytes_sent(leader_actor* self, node_id to) {
+  const auto* transfer = find_transfer(self, to);
+  return transfer == nullptr ? 0 : transfer->upload->bytes_sent();
 }
 
 unsigned percent_sent(const leader_actor& self, node_id to) {

@@ -49,6 +49,8 @@ void cancel(leader_actor* self, node_id to);
 /// Returns the percentage of the snapshot that the follower `to` has received, or 0 if no transfer
 /// is in progress.
 unsigned percent_sent(const leader_actor& self, node_id to);
+/// Like percent_sent(), in bytes.
+std::uint64_t bytes_sent(leader_actor* self, node_id to);
 
 }  // namespace snapshot_sender
 }  // namespace understudy::raft

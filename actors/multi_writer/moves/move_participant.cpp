@@ -26,6 +26,7 @@
 
 #include "actors/multi_writer/reporting.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/disk_limit.hpp"
 
 #include <fmt/format.h>
 
@@ -57,7 +58,7 @@ std::uint8_t percent_of(crdt::version_vector some, const crdt::version_vector& a
 
 }  // namespace
 
-void move_participant::tick() {
+void move_participant::tick(std::uint64_t snapshot_bytes) {
   auto next = advance();
   if (!next) return;
   const bool is_news = std::exchange(step_.is_done, next->is_done) != next->is_done;
@@ -66,6 +67,7 @@ void move_participant::tick() {
   next->group = group_.service.name();
   next->partition = group_.partition.index;
   next->assignment_version = group_.assignment.version;
+  next->progress = snapshot_bytes + entry_count(store_.log().durable_vector());
   report_move(self_.node(), std::move(*next));
 }
 
@@ -101,7 +103,9 @@ move_report move_participant::copy_records() {
   const auto percent = percent_of(log.durable_vector(), wanted);
   if (sources < intersecting_count(group_.replicas().size()))
     return waiting(waiting_for(group_.replicas()), percent);
-  if (log.is_full()) return waiting("the disk of " + self_.node().name + " is full", percent);
+  const auto& space = self_.node().disk_space;
+  if (log.is_full() || (space && space->is_exhausted()))
+    return waiting("the disk of " + self_.node().name + " is full", percent);
   step_.copy.update(wanted, self_.now(), [&](const crdt::version_vector& target) {
     return log.durable_vector().covers(target);
   });

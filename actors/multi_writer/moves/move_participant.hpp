@@ -29,8 +29,8 @@ class move_participant {
         lost_writes_(lost_writes) {}
 
   /// Advances the current step, and reports the progress if a report is due. Call on each
-  /// heartbeat.
-  void tick();
+  /// heartbeat. `snapshot_bytes` is the size of the snapshot that has arrived so far.
+  void tick(std::uint64_t snapshot_bytes);
   /// Starts the step of the group's new assignment.
   void on_assignment_changed() { step_ = {}; }
   /// Records that a client has sent a request. A retiring replica stays for the client's retries.

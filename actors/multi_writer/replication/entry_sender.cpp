@@ -73,7 +73,8 @@ void entry_sender::send_missing(stream& flow) {
     while (flow.next <= last && (next_action = action_for(flow, flow.next)) == action::skip)
       flow.next = flow.next.next();
     if (next_action != action::send) return;
-    if (const auto* budget = budget_for(flow); budget && budget->available_at() > self_.now())
+    if (const auto* budget = budget_for(flow);
+        budget && (budget->available_at() > self_.now() || self_.node().view()->are_moves_paused))
       return;
     if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
         !cached.empty()) {

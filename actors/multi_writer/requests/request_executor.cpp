@@ -1,6 +1,7 @@
 #include "actors/multi_writer/requests/request_executor.hpp"
 
 #include "actors/multi_writer/requests/tracking_view.hpp"
+#include "actors/replica/disk_admission.hpp"
 #include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/transfer_time.hpp"
@@ -77,9 +78,18 @@ void prefetch_records(const service& target, const store& local_store,
   local_store.records().prefetch(hashes);
 }
 
-/// Returns a predicate that is true for the nodes that store the partition.
-auto stores_partition(const group& replica_group) {
-  return [&nodes = replica_group.assignment](node_id node) { return nodes.has_replica(node); };
+/// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
+/// A write with the acknowledgement level `async` needs only the local disk.
+std::optional<rejection> check_replicas_room(const node_context& node, const group& replica_group,
+                                             const tracking_view& view, std::uint64_t request_type,
+                                             acknowledgement level) {
+  const auto stores_partition = [&nodes = replica_group.assignment](node_id each) {
+    return nodes.has_replica(each) || std::ranges::count(nodes.joining, each) > 0;
+  };
+  if (auto refused = check_memory(node, view, request_type, stores_partition)) return refused;
+  return check_disks(node, view, request_type,
+                     level == acknowledgement::async ? std::span{&node.id, 1}
+                                                     : std::span{replica_group.replicas()});
 }
 
 }  // namespace
@@ -277,7 +287,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   const auto bytes = view.bytes() + ran.reply.size();
   if (auto refused = check_changes(batch, request.getType(), bytes))
     return reject(reply, std::move(*refused));
-  if (auto refused = check_memory(node_, view, request.getType(), stores_partition(group_)))
+  if (auto refused =
+          check_replicas_room(node_, group_, view, request.getType(), batch.options.required.level))
     return reject(reply, std::move(*refused));
   // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
   // a DEL that found no record could run at another replica, after a later SET.
@@ -358,7 +369,8 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
                              {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
-  if (check_memory(node_, view, 0, stores_partition(group_))) return false;  // Skip this run.
+  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async))
+    return false;  // Skip this run.
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.has_more;
 }

@@ -94,6 +94,11 @@ void snapshot_fetcher::tick(std::optional<node_id> offered_by) {
   }
 }
 
+void snapshot_fetcher::pause() {
+  on_durable();
+  if (!source_.is_none() && !download_.is_busy()) end_transfer();
+}
+
 /// Repeats the request until the snapshot is merged, so that the source keeps the later entries.
 void snapshot_fetcher::send_request() {
   if (self_.now() - requested_at_ < snapshot_request_interval) return;
@@ -106,10 +111,12 @@ void snapshot_fetcher::send_request() {
                                                    });
 }
 
-/// Only chunks with bytes count as progress, because probes also pass a link that drops chunks.
+/// A plain probe does not count as progress, because probes also pass a link that drops chunks.
 void snapshot_fetcher::handle_chunk(message::SnapshotChunk::Reader chunk, node_id from) {
   if (source_.is_none() || from != source_) return;
-  if (chunk.getBytes().size() > 0 && chunk.getOffset() > 0) last_chunk_at_ = self_.now();
+  if (chunk.getIsWaiting() || (chunk.getBytes().size() > 0 && chunk.getOffset() > 0))
+    last_chunk_at_ = self_.now();
+  received_bytes_ = chunk.getOffset();
   download_.handle_chunk(read_snapshot_chunk(chunk), from);
 }
 

@@ -32,6 +32,10 @@ class snapshot_fetcher {
   /// Starts, repeats or abandons the request. `offered_by` is a peer that offers a snapshot, if
   /// any. Call on every heartbeat.
   void tick(std::optional<node_id> offered_by);
+  /// Abandons a transfer, but not a merge. Call instead of tick() while the moves are paused.
+  void pause();
+  /// Returns how much of the latest snapshot has arrived.
+  std::uint64_t received_bytes() const { return received_bytes_; }
   void handle_chunk(message::SnapshotChunk::Reader chunk, node_id from);
   /// Continues a merge that waits for the log. Call after each sync of the log.
   void on_durable();
@@ -56,6 +60,7 @@ class snapshot_fetcher {
   node_id source_;  ///< None if no transfer is running.
   time_point last_chunk_at_{};
   time_point requested_at_{};
+  std::uint64_t received_bytes_ = 0;
   /// When the files of interrupted transfers are deleted, unless a transfer has resumed by then.
   std::optional<time_point> cleanup_at_;
   std::shared_ptr<block_source> blocks_;  ///< The file that is being merged, or null.

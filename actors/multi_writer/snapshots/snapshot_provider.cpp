@@ -1,5 +1,6 @@
 #include "actors/multi_writer/snapshots/snapshot_provider.hpp"
 
+#include "actors/multi_writer/moves/move_rules.hpp"
 #include "messages/text.hpp"
 
 namespace understudy::multi_writer {
@@ -10,10 +11,16 @@ constexpr duration receiver_timeout = std::chrono::seconds{10};
 
 }  // namespace
 
+bool snapshot_provider::is_paused_for(node_id receiver) const {
+  return role_in(group_.assignment, receiver) == replica_role::joining &&
+         self_.node().view()->are_moves_paused;
+}
+
 void snapshot_provider::handle_request(message::SnapshotRequest::Reader request, node_id from) {
   auto encoded_vector = text_of(request.getAppliedVector());
   const auto applied = crdt::version_vector::decode(encoded_vector);
-  if (!applied || store_.is_merging() || !group_.assignment.involves(from)) return;
+  if (!applied || store_.is_merging() || !group_.assignment.involves(from) || is_paused_for(from))
+    return;
   auto& current = transfers_[from];
   current.last_contact = self_.now();
   // A receiver that has lost entries in a crash needs the entries that the running stream omits.
@@ -48,7 +55,7 @@ void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_
 
 void snapshot_provider::tick() {
   std::erase_if(transfers_, [this](const auto& each) {
-    return !each.second.upload->is_active() ||
+    return !each.second.upload->is_active() || is_paused_for(each.first) ||
            self_.now() - each.second.last_contact > receiver_timeout;
   });
   for (auto& [receiver, each] : transfers_) {

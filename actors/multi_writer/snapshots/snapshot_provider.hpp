@@ -34,6 +34,8 @@ class snapshot_provider {
     time_point last_contact;
   };
 
+  bool is_paused_for(node_id receiver) const;
+
   node_actor& self_;
   const group& group_;
   store& store_;

@@ -14,13 +14,28 @@ constexpr duration pin_duration = std::chrono::seconds{10};
 
 }  // namespace
 
-bool log_compactor::has_work() const {
+bool log_compactor::is_disk_tight() const {
+  return store_.log().is_full() || (space_ && space_->is_exhausted());
+}
+
+/// The segment in which a snapshot begins is not freed.
+bool log_compactor::would_free_space() const {
+  const auto size = store_.records().bytes() + snapshot_.bytes;
+  return is_disk_tight() && size + size / 32 + limits_.log.segment_bytes <
+                                store_.log().changes().sealed_bytes() + data_at_snapshot_;
+}
+
+bool log_compactor::has_work() {
   if (store_.is_merging()) return false;
   if (!snapshot_.first.is_none()) return snapshot_.last.is_none();
+  if (is_disk_tight()) compact();
   const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
-  return !store_.log().is_full() &&
-         (store_.records().new_origin_count() >= new_origins_max ||
-          growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes));
+  const bool is_due = !store_.log().is_full() &&
+                      (store_.records().new_origin_count() >= new_origins_max ||
+                       growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
+                       would_free_space());
+  if (is_due && space_) reserved_space_ = space_->reserve_for_snapshot(store_.records().bytes());
+  return is_due && (!space_ || reserved_space_);
 }
 
 /// Encodes the chunk that starts at `slot`, and sets `slot` to the start of the next chunk.
@@ -42,7 +57,10 @@ std::size_t log_compactor::append_chunk() {
   const auto bytes = chunk->size();
   snapshot_.bytes += bytes;
   log.append(std::move(chunk));
-  if (snapshot_.next_slot == 0) snapshot_.last = log.last_index();
+  if (snapshot_.next_slot != 0) return bytes;
+  snapshot_.last = log.last_index();
+  data_at_snapshot_ = store_.records().bytes();
+  reserved_space_.reset();
   return bytes;
 }
 
@@ -63,6 +81,8 @@ void log_compactor::snapshot_if_fits() {
   snapshot_ = {0, log.next_index(), {}, bytes};
   for (auto& each : chunks) log.append(std::move(each));
   snapshot_.last = last_attempt_index_ = log.last_index();
+  data_at_snapshot_ = store_.records().bytes();
+  reserved_space_.reset();
 }
 
 void log_compactor::compact() {
@@ -75,7 +95,7 @@ void log_compactor::compact() {
   if (log.is_full() || clock_->now() >= pinned_until_) pinned_index_ = {};
   log.compact_before(
       pinned_index_.is_none() ? synced_snapshot_ : std::min(synced_snapshot_, pinned_index_),
-      log.is_full() ? log_retention{0, {}} : limits_.retain);
+      is_disk_tight() ? log_retention{0, {}} : limits_.retain);
 }
 
 void log_compactor::pin(log_index first) {

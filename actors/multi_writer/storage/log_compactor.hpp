@@ -5,6 +5,7 @@
 /// chunks.
 
 #include "actors/multi_writer/storage/store.hpp"
+#include "runtime/node/disk_limit.hpp"
 
 #include <memory>
 
@@ -12,11 +13,13 @@ namespace understudy::multi_writer {
 
 class log_compactor {
  public:
-  log_compactor(store& local_store, const limits& sizes, std::shared_ptr<clock> time)
-      : store_(local_store), limits_(sizes), clock_(std::move(time)) {}
+  /// `space` may be null.
+  log_compactor(store& local_store, const limits& sizes, std::shared_ptr<clock> time,
+                std::shared_ptr<disk_limit> space = {})
+      : store_(local_store), limits_(sizes), clock_(std::move(time)), space_(std::move(space)) {}
 
-  /// Returns true if a snapshot is due or has unwritten chunks.
-  bool has_work() const;
+  /// Returns true if a snapshot has unwritten chunks, or is due and fits on the disk.
+  bool has_work();
   /// Appends the next chunk, starting a snapshot if necessary. Returns the chunk's size in bytes.
   std::size_t append_chunk();
   /// Frees space on a full disk: appends a whole snapshot if the snapshot fits into half of the
@@ -36,12 +39,17 @@ class log_compactor {
     std::size_t bytes = 0;
   };
 
+  bool is_disk_tight() const;
+  bool would_free_space() const;
   entry_bytes make_chunk(std::uint32_t& slot);
 
   store& store_;
   limits limits_;
   std::shared_ptr<clock> clock_;
+  std::shared_ptr<disk_limit> space_;
+  std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is appended.
   snapshot_progress snapshot_;
+  std::uint64_t data_at_snapshot_ = 0;  ///< The size of the records when the newest snapshot ended.
   /// The value of entry_log::appended_bytes() when the newest snapshot started.
   std::uint64_t appended_at_snapshot_ = 0;
   log_index last_attempt_index_;  ///< The end of the log at the last snapshot_if_fits().

@@ -37,11 +37,13 @@ void snapshot_upload::handle_reply(message::SnapshotReply::Reader reply) {
   offset_ = reply.getOffset();
   if (settings_.total_bytes != 0 && offset_ >= settings_.total_bytes) {
     offset_ = settings_.total_bytes;
+    is_waiting_ = false;
     return;
   }
   if (budget() != nullptr) next_read_at_ = std::max(next_read_at_, budget()->available_at());
-  last_sent_at_ = std::max(next_read_at_, owner_.now());
-  if (next_read_at_ <= owner_.now()) return read_next_chunk();
+  last_sent_at_ = owner_.now();
+  is_waiting_ = next_read_at_ > owner_.now();
+  if (!is_waiting_) return read_next_chunk();
   owner_.after(next_read_at_ - owner_.now(), [weak = weak_from_this(), offset = offset_] {
     if (const auto self = weak.lock(); self && self->offset_ == offset) self->read_next_chunk();
   });
@@ -52,6 +54,8 @@ transfer_budget* snapshot_upload::budget() const {
 }
 
 void snapshot_upload::read_next_chunk() {
+  is_waiting_ = false;
+  last_sent_at_ = owner_.now();
   read_(offset_,
         [weak = weak_from_this(), offset = offset_, started_at = owner_.now()](result<chunk> read) {
           if (const auto self = weak.lock(); self && self->offset_ == offset && self->is_active())
@@ -76,7 +80,7 @@ void snapshot_upload::on_chunk_read(result<chunk> read, time_point started_at) {
 
 void snapshot_upload::tick() {
   if (!is_active() || owner_.now() - last_sent_at_ <= snapshot_probe_interval) return;
-  state_ = state::probing;
+  if (!is_waiting_) state_ = state::probing;
   send({});
 }
 
@@ -91,6 +95,7 @@ void snapshot_upload::send(std::string_view bytes) {
     out.setBytes(data_of(bytes));
     out.setChecksum(chunk_checksum(settings_.id, offset_, bytes));
     out.setWitness(settings_.witness);
+    out.setIsWaiting(is_waiting_);
   };
   // If the link rejects the frame, the next probe resumes the transfer.
   (void)owner_.node().send(settings_.receiver, make_frame<message::SnapshotChunk>(

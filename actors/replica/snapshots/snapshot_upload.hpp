@@ -60,6 +60,7 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   bool is_active() const { return state_ == state::probing || state_ == state::sending; }
   /// Returns the percentage that the receiver has written, or 0 if the size is not yet known.
   unsigned percent_sent() const;
+  std::uint64_t bytes_sent() const { return offset_; }
 
   /// Continues or ends the transfer. Ignores replies that belong to another snapshot.
   void handle_reply(message::SnapshotReply::Reader reply);
@@ -79,6 +80,7 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   state state_ = state::probing;
   std::uint64_t offset_ = 0;  ///< The number of bytes that the receiver has written.
   time_point last_sent_at_;
+  bool is_waiting_ = false;  ///< True while the next chunk waits for the rate limit.
   time_point next_read_at_;  ///< The earliest time for the next chunk under the rate limit.
 };
 

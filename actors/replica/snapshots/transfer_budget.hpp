@@ -6,6 +6,9 @@
 /// A sender reads available_at() once, waits until that time, sends one chunk and calls consume().
 /// The sender does not check again after the wait, so no sender starves. The bucket may go into
 /// debt by one chunk per sender, which delays the following chunks.
+///
+/// While cluster_view::are_moves_paused is set, the senders send nothing that counts against the
+/// budget, and end their snapshot transfers, which would keep the logs from being compacted.
 
 #include "runtime/config/live_rate.hpp"
 #include "runtime/ports/clock.hpp"
@@ -22,6 +25,7 @@ class transfer_budget {
 
   explicit transfer_budget(live_rate rate) : rate_(std::move(rate)) {}
 
+  std::uint64_t bytes_per_second() const { return rate_.get(); }
   /// Returns the time at which the bytes sent so far are paid for. May be in the past.
   time_point available_at() const { return available_at_; }
 

@@ -333,11 +333,10 @@ class cluster_renderer {
       }
     }
     write_names({addresses.begin(), addresses.end()}, out.initAddresses(count_of(addresses)));
+    std::vector<message::NodeStatus::Reader> statuses;
     for (const auto& node : health_.nodes)
-      for (auto each : node.status.value_or(message::NodeStatus::Reader{}).getOutboxes())
-        if (each.getService() == service &&
-            (!out.hasOutbox() || each.getOldestMillis() > out.getOutbox().getOldestMillis()))
-          out.setOutbox(each);
+      if (node.status) statuses.push_back(*node.status);
+    if (!sum_outboxes(statuses, service, out.initOutbox())) out.disownOutbox();
   }
 
   const cluster_snapshot& snapshot_;

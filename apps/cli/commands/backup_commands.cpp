@@ -132,29 +132,34 @@ class backup_target {
 };
 
 result<backup::byte_source> open_backup_file(const std::string& path) {
+  if (path == "-" && ::isatty(STDIN_FILENO) == 1)
+    return failure{errc::invalid_input,
+                   "--from -: redirect the standard input from a file or a pipe"};
   const auto input = std::make_shared<owned_socket>(
-      path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+      path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat info {};
   if (!*input || ::fstat(input->get(), &info) != 0) return posix_failure("read", path, errno);
-  if (!S_ISREG(info.st_mode))
-    return failure{errc::invalid_input,
-                   path +
-                       " is not a regular file; a restore verifies the whole backup before it "
-                       "changes anything, so save a stream to a file first"};
-  const auto read = [input, path](std::uint64_t offset, std::size_t count) -> result<std::string> {
-    if (is_transfer_interrupted) return interruption();
-    std::string bytes(count, '\0');
-    for (std::size_t filled = 0; filled < count;) {
-      const auto received = retry_interrupted([&] {
-        return ::pread(input->get(), bytes.data() + filled, count - filled,
-                       static_cast<off_t>(offset + filled));
-      });
-      if (received <= 0) return posix_failure("read", path, received == 0 ? ENODATA : errno);
-      filled += static_cast<std::size_t>(received);
+  if (S_ISDIR(info.st_mode)) return posix_failure("read", path, EISDIR);
+  const bool is_file = S_ISREG(info.st_mode);
+  const auto read = [input, path, is_file](std::uint64_t offset,
+                                           std::size_t count) -> result<std::string> {
+    std::string bytes;
+    // The buffer grows with the data, because a damaged length must not allocate 512 MiB.
+    for (ssize_t received = 1; received != 0 && bytes.size() < count;) {
+      if (is_transfer_interrupted) return interruption();
+      const auto filled = bytes.size();
+      bytes.resize(std::min(count, filled + (64u << 10)));
+      received = is_file ? ::pread(input->get(), bytes.data() + filled, bytes.size() - filled,
+                                   static_cast<off_t>(offset + filled))
+                         : ::read(input->get(), bytes.data() + filled, bytes.size() - filled);
+      if (received < 0 && errno != EINTR) return posix_failure("read", path, errno);
+      bytes.resize(filled + static_cast<std::size_t>(std::max<ssize_t>(received, 0)));
     }
     return bytes;
   };
-  return backup::byte_source{path, static_cast<std::uint64_t>(info.st_size), read};
+  return backup::byte_source{
+      path == "-" ? "the standard input" : path,
+      is_file ? std::optional{static_cast<std::uint64_t>(info.st_size)} : std::nullopt, read};
 }
 
 void print_backup_warnings(const backup::manifest& content) {
@@ -208,9 +213,10 @@ int run_restore_command(const app& application, const cluster_config* config,
   const backup::restore_options settings{
       random_attempt_id(), application.services,
       [&](backup::restore_phase phase, const backup::totals& size) {
+        const auto total = (*source).size;
         progress.show(fmt::format(
-            "{}: {} % ({})", phase == backup::restore_phase::verifying ? "verifying" : "restoring",
-            100 * size.bytes / (*source).size, describe_size(size)));
+            "{}: {}{}", phase == backup::restore_phase::verifying ? "verifying" : "restoring",
+            describe_size(size), total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
       }};
   const auto report = options.verify_only
                           ? backup::verify_backup(*source, settings)

@@ -71,17 +71,15 @@ struct losses_options {
 };
 
 struct nodes_options {
-  std::string action = "list";  ///< One of list, drain, undrain and remove.
+  std::string action = "list";  ///< Such as list, drain or pause.
   std::string name;             ///< The node to change.
   bool json = false;
   bool no_wait = false;  ///< Returns once the controller has accepted a drain or a removal.
 };
 
 struct recover_options {
-  std::string node;  ///< The stopped node whose data the cluster continues with.
-  bool yes = false;  ///< Skips the confirmation.
-  /// The nodes that will not return. If empty, `node` is the only survivor.
-  std::vector<std::string> lost = {};
+  std::vector<std::string> lost = {};  ///< The nodes or hosts whose disks will not return.
+  bool yes = false;                    ///< Skips the confirmation.
 };
 
 struct lead_options {
@@ -115,10 +113,9 @@ int list_losses(const app& application, const losses_options& options);
 int replay_losses(const app& application, const cluster_config& config,
                   const losses_options& options);
 
-/// Makes a stopped node the only member of the cluster, or of the groups that have lost their
-/// majority, after printing what is lost and asking for confirmation.
+/// Gives the groups that have lost their majority to the running nodes (docs/operate/recovery.md).
 int run_recover_command(const app& application, const cluster_config& config,
-                        const recover_options& options);
+                        const config_schema& schema, const recover_options& options);
 
 /// Transfers leadership to `options.node`. Returns exit_failed if that node does not become the
 /// leader.

@@ -3,7 +3,6 @@
 #include "actors/http/nodes_api.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "runtime/cluster/received_config.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 
@@ -52,14 +51,10 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
 }
 
 /// Returns the newest view of the cluster to which the most seeds belong. Returns null if there is
-/// no view, or if two clusters tie. A forced recovery supersedes the former members.
+/// no view, or if two clusters tie.
 const seed_response* choose_view(const std::vector<seed_response>& answers) {
   const auto support = [&](const seed_response& each) -> std::ptrdiff_t {
-    const auto is_successor = [&](const seed_response& other) {
-      return rules::supersedes(other.id, each.id);
-    };
-    if (each.id.is_none() || std::ranges::any_of(answers, is_successor)) return 0;
-    return std::ranges::count(answers, each.id, &seed_response::id);
+    return each.id.is_none() ? 0 : std::ranges::count(answers, each.id, &seed_response::id);
   };
   const auto best = std::ranges::max_element(answers, {}, [&](const seed_response& each) {
     return std::pair{support(each), each.view.version};

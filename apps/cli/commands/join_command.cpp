@@ -6,13 +6,17 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/node_configuration.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/live/memory/live_memory_probe.hpp"
+#include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/join/join_client.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
+#include "runtime/node/disk_limit.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/users/user_table.hpp"
@@ -75,13 +79,23 @@ class join_procedure {
   /// Tries the seeds in turn, until the cluster has decided or `timeout` has passed.
   result<cluster_config> run(std::chrono::seconds timeout) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
+    // Even with a timeout of 0, the first seeds get time to answer.
+    cancel_ = start_timer(std::max(timeout, std::chrono::seconds{2}));
+    failure best;
     for (bool is_first = true;; is_first = false) {
-      failure best;
       for (const auto& seed : own_.seeds) {
         auto joined = join_through(seed);
         if (joined || joined.error().code != errc::unreachable) return joined;
+        if (is_cancelled(cancel_.get()))
+          return best.text.empty()
+                     ? failure{errc::unreachable,
+                               to_string(seed) + " has not replied within --join-timeout"}
+                     : best;
         // The reply of a node explains more than a refused connection.
         if (best.text.empty() || has_reached_node_) best = joined.error();
+        if (is_first && &seed != &own_.seeds.back())
+          std::fprintf(stderr, "%s skips a seed: %s\n", own_.name.c_str(),
+                       joined.error().text.c_str());
       }
       if (std::chrono::steady_clock::now() >= deadline) return best;
       if (is_first)
@@ -116,6 +130,7 @@ class join_procedure {
     request_.cluster = token.cluster;
     request_.credentials = tls_credentials::for_token(token.authority_hash);
     request_.token_secret = token.secret;
+    request_.revoked_suffixes = token.revoked_suffixes;
     request_.signing_request = *signing_request;
     return done{};
   }
@@ -142,7 +157,7 @@ class join_procedure {
   }
 
   result<cluster_config> join_through(const endpoint& seed) {
-    const auto preview = preview_join(seed, request_);
+    const auto preview = preview_join(seed, request_, cancel_.get());
     has_reached_node_ = static_cast<bool>(preview);
     auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
     if (!config) return config;
@@ -154,7 +169,10 @@ class join_procedure {
     request_.priority = node.priority;
     request_.listen = listen_endpoint(node);
     request_.hosts = node_certificate_names(*config, node);
-    const auto joined = commit_join(seed, request_);
+    request_.room = {
+        rules::memory_room({.limit = node_memory_limit(node.memory_max, available_memory(), 1)}),
+        {storage_.space(), disk_limit::log_reserve_of(*config)}};
+    const auto joined = commit_join(seed, request_, cancel_.get());
     if (!joined) return joined.error();
     status stored = claim_directory(storage_, config->name, node.name);
     if (stored && !request_.token_secret.empty())
@@ -170,6 +188,7 @@ class join_procedure {
   live_disk& storage_;
   std::string key_;
   join_request request_;
+  owned_socket cancel_;            ///< Becomes readable at the end of the timeout.
   bool has_reached_node_ = false;  ///< True if the last seed has answered the preview.
 };
 
@@ -261,7 +280,7 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   if (!node) return node.error();
   const auto storage = live_disk::open_directory(node->data);
   if (!storage) return storage.error();
-  if (const auto usable = check_recovery_marks(**storage); !usable) return usable.error();
+  if (const auto usable = check_membership(**storage); !usable) return usable.error();
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
   if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);

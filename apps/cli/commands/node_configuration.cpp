@@ -1,8 +1,8 @@
 #include "apps/cli/commands/node_configuration.hpp"
 
 #include "apps/cli/commands/common.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
 #include "runtime/cluster/repair.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/net/join/join_client.hpp"
@@ -34,7 +34,7 @@ std::optional<cluster_view> stored_view_of(const own_settings& own, const std::s
   if (!existing || !check_claimable(**existing, own.cluster, own.name)) return std::nullopt;
   const auto stored = load_view(**existing);
   if (!stored) return std::nullopt;
-  if (asks_peers && check_recovery_marks(**existing))
+  if (asks_peers && check_membership(**existing))
     if (const auto locked = live_disk::open_directory(data))
       return current_view(**locked, *stored, own);
   return load_repair(**existing).applied_to(*stored);

@@ -227,7 +227,7 @@ int change_membership(const cluster_config& config, const nodes_options& options
   const http_request request{"POST",
                              fmt::format("{}/{}/{}", nodes_path, options.name, options.action), ""};
   auto response = call_first_reachable(config, contacts_of(config, options.name), request,
-                                       call_timeout(config));
+                                       call_timeout(config) + node_list_timeout);
   if (!response && response.error().code == errc::unreachable)
     return report_failure(no_node_responds(response.error()).text);
   if (!response)
@@ -237,12 +237,13 @@ int change_membership(const cluster_config& config, const nodes_options& options
   auto reply = arena.initRoot<message::NodeCommandReply>();
   if (const auto parsed = from_json(response->body, reply, unknown_fields::skip); !parsed)
     return report_failure(parsed.error().text);
+  auto behind = read_names(reply.asReader().getBehind());
+  std::erase(behind, options.name);
+  warn_of_nodes_behind(behind);
   if (options.action == "revoke") {
-    auto behind = read_names(reply.asReader().getBehind());
-    std::erase(behind, options.name);
-    warn_of_nodes_behind(behind);
     fmt::print(
-        "the keys of {} are revoked; next, remove the node, or replace it with a new certificate\n",
+        "the keys of {0} are revoked; next, stop {0}, which still serves its old users, and remove "
+        "it, or replace it with a new certificate\n",
         options.name);
     return exit_ok;
   }
@@ -258,6 +259,25 @@ int change_membership(const cluster_config& config, const nodes_options& options
                          : departure_watcher{config, options, reply.getViewVersion()}.wait();
 }
 
+/// Runs `pause`, `resume` or `cancel`.
+int control_moves(const cluster_config& config, const std::string& action) {
+  const auto response = call_first_reachable(config, admin_nodes(config),
+                                             {"POST", fmt::format("{}/{}", nodes_path, action), ""},
+                                             call_timeout(config) + node_list_timeout);
+  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if ((*response).status != 200) return report_failure(explanation_in(*response));
+  capnp::MallocMessageBuilder arena;
+  auto reply = arena.initRoot<message::NodeCommandReply>();
+  if (from_json((*response).body, reply, unknown_fields::skip))
+    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  if (action == "resume")
+    fmt::print("the moves continue; follow them with: nodes list\n");
+  else
+    fmt::print("{}all moves are paused, so no replica is rebuilt; continue with: nodes resume\n",
+               action == "cancel" ? "the copies in progress are cancelled, and " : "");
+  return exit_ok;
+}
+
 }  // namespace
 
 int run_nodes_command(const cluster_config& config, const cluster_view& view,
@@ -265,6 +285,10 @@ int run_nodes_command(const cluster_config& config, const cluster_view& view,
   if (options.action == "list")
     return options.name.empty() ? list_nodes(config, options.json)
                                 : usage_error("nodes list takes no name; omit " + options.name);
+  if (options.action == "pause" || options.action == "resume" || options.action == "cancel")
+    return options.name.empty() ? control_moves(config, options.action)
+                                : usage_error("nodes " + options.action +
+                                              " acts on all moves; omit " + options.name);
   if (options.name.empty()) return usage_error("name the node: nodes " + options.action + " NAME");
   if (options.json) return usage_error("--json is valid only with nodes list; omit the option");
   const bool was_removed = std::ranges::count(view.removed_nodes, options.name) > 0;
@@ -274,7 +298,15 @@ int run_nodes_command(const cluster_config& config, const cluster_view& view,
     return usage_error("the cluster has no node " + options.name + "; choose " +
                        join_names(names, "or"));
   }
-  return change_membership(config, options);
+  const int code = change_membership(config, options);
+  // The view does not record the former members of the metadata group.
+  if (code == exit_ok && !view.authority_id.empty() &&
+      (options.action == "remove" || options.action == "revoke"))
+    fmt::print(stderr,
+               "note: if {} has ever been in the metadata group, its disk has the key of the "
+               "intermediate authority; erase the disk, or rotate the authority\n",
+               options.name);
+  return code;
 }
 
 }  // namespace understudy

@@ -1,71 +1,70 @@
-#include "actors/cluster/forced_recovery.hpp"
-#include "actors/cluster/lost_nodes_recovery.hpp"
+#include "actors/cluster/recovery_plan.hpp"
+#include "actors/http/nodes_api.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "runtime/config/command_line.hpp"
-#include "runtime/posix/live_disk.hpp"
-#include "runtime/posix/live_random.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <chrono>
 #include <iostream>
+#include <thread>
 #include <unistd.h>
 
 namespace understudy {
 
 namespace {
 
-/// Prints the events of the storage code, such as a damaged snapshot that was skipped.
-class stderr_events final : public log_sink {
+constexpr std::chrono::milliseconds survey_interval{500};
+/// How many surveys wait for survivors that have just started, and for the end of the recovery.
+constexpr unsigned loading_surveys_max = 20;
+constexpr unsigned pending_surveys_max = 120;
+
+/// The newest view and the status of all nodes that respond, at one moment.
+class cluster_survey {
  public:
-  void write(severity level, std::string_view text, std::initializer_list<log_field>) override {
-    if (level == severity::event) fmt::print(stderr, "{}\n", printable(text));
+  cluster_survey(const cluster_config& known, const config_schema& schema)
+      : found_(discover_cluster(known, schema)) {
+    collect_cluster_status(found_, arena_.initRoot<message::ClusterStatus>());
+    for (const auto each : arena_.getRoot<message::ClusterStatus>().asReader().getNodes())
+      if (each.getReachable()) statuses_[each.getNode()] = each.getStatus();
   }
+
+  result<metadata::recovery_plan> plan(const std::vector<std::string>& lost) {
+    if (!statuses_.empty()) return metadata::plan_recovery(*found_.view, lost, statuses_);
+    return failure{errc::invalid_input,
+                   "nothing was changed: no node responds (" +
+                       total_failure_of(arena_.getRoot<message::ClusterStatus>()) +
+                       "); start all surviving nodes first"};
+  }
+
+  bool is_pending() const {
+    return statuses_.empty() || metadata::is_recovery_pending(*found_.view, statuses_);
+  }
+
+ private:
+  discovered_cluster found_;
+  capnp::MallocMessageBuilder arena_;
+  metadata::node_statuses statuses_;
 };
 
-/// Locks the data directory of `node`. Fails while the node runs, and creates no directory.
-result<std::shared_ptr<live_disk>> lock_survivor(const cluster_config& config,
-                                                 const node_config& node) {
-  if (const auto existing = live_disk::open_read_only(node.data); !existing)
-    return failure{errc::not_found, existing.error().text +
-                                        ": run this command on the machine of " + node.name +
-                                        ", or recover a node that has data"};
-  auto locked = live_disk::open_directory(node.data);
-  if (!locked && locked.error().code == errc::wrong_owner)
-    return failure{errc::wrong_owner, node.name + " is running: stop the node first"};
-  if (!locked) return locked;
-  if (auto claimed = claim_directory(**locked, config.name, node.name); !claimed)
-    return claimed.error();
-  return locked;
-}
-
-/// Warns of the other nodes that still run, because the recovery gives up their data too.
-void print_running_nodes(const cluster_config& config, const std::string& survivor) {
-  for (const auto& node : config.nodes) {
-    capnp::MallocMessageBuilder arena;
-    auto queried = arena.initRoot<message::ClusterStatus::Node>();
-    if (node.name == survivor || !query_node_status(config, node, queried)) continue;
-    fmt::print("WARNING: {0} is running, and may have newer data than {1}. {0} will stop.\n",
-               node.name, survivor);
-    for (const auto group : groups_of(queried.asReader()))
-      if (group.getLastIndex() > 0 && group.getEpoch() > 0)
-        fmt::print(
-            "  {}: {} has the log up to entry {}{}\n",
-            group_name(group.getName().cStr(), {group.getPartition(), group.getPartitions()}),
-            node.name, group.getLastIndex(),
-            group.getLeader().size() > 0 ? ", and knows a leader" : "");
+result<metadata::recovery_plan> make_recovery_plan(const cluster_config& config,
+                                                   const config_schema& schema,
+                                                   const std::vector<std::string>& lost) {
+  for (unsigned i = 1;; ++i, std::this_thread::sleep_for(survey_interval)) {
+    auto plan = cluster_survey{config, schema}.plan(lost);
+    if (plan || plan.error().code != errc::unreachable || i == loading_surveys_max) return plan;
   }
 }
 
-status confirm_recovery(const std::string& node) {
+status confirm_recovery() {
   if (::isatty(STDIN_FILENO) == 0)
     return failure{errc::invalid_input,
                    "nothing was changed: there is no terminal to confirm the recovery; pass --yes"};
-  fmt::print("This cannot be undone. Type yes to continue with the data of {}: ", node);
+  fmt::print("This cannot be undone. Type yes to continue: ");
   std::fflush(stdout);
   std::string answer;
   std::getline(std::cin, answer);
@@ -73,101 +72,80 @@ status confirm_recovery(const std::string& node) {
   return failure{errc::invalid_input, "nothing was changed: the answer was not yes"};
 }
 
-/// Checks that the lost nodes are silent. Before a new view is stored, also checks that no newer
-/// view exists or can be committed, because the new view would undo the moves of such a view.
-status check_other_nodes(const cluster_config& config, const lost_nodes_recovery& recovery,
-                         const recover_options& options) {
-  const auto refusal = [](const std::string& text) {
-    return failure{errc::invalid_input, "nothing was changed: " + text};
-  };
-  const auto& view = recovery.stored_view();
-  const auto members = view.replicas_of(metadata_group_name, 0);
-  std::vector<std::string> running_members;
-  for (const auto& each : view.nodes) {
-    const bool is_lost = std::ranges::count(options.lost, each.name) > 0;
-    if (each.name == options.node || !(is_lost || recovery.changes_view())) continue;
-    capnp::MallocMessageBuilder arena;
-    auto queried = arena.initRoot<message::ClusterStatus::Node>();
-    if (auto answered = query_node_status(config, contact_of(each), queried); !answered) {
-      if (!is_lost)
-        fmt::print(
-            "WARNING: {0} does not respond ({1}). Continue only if {0} has no newer cluster view "
-            "than {2}.\n",
-            each.name, answered.error().text, options.node);
-      continue;
-    }
-    if (is_lost) return refusal(each.name + " is running; stop the node, or omit it from --lost");
-    if (queried.getStatus().getViewVersion() > view.version)
-      return refusal(each.name + " has a newer cluster view; run " + options.node +
-                     " for a few seconds, and repeat this command");
-    if (std::ranges::count(members, each.id) > 0) running_members.push_back(each.name);
-  }
-  if (2 * running_members.size() <= members.size()) return done{};
-  return refusal(fmt::format(
-      "a majority of the metadata group is running ({}); stop {} too, and start it again after {}",
-      fmt::join(running_members, ", "), running_members.back(), options.node));
-}
-
-int report_failed_recovery(const failure& error) {
-  return report_failure("the recovery has failed: " + error.text +
-                        "; remove the cause and repeat this command");
-}
-
-int recover_without_lost_nodes(const cluster_config& config, stopped_node node,
-                               const recover_options& options) {
-  const auto prepared = lost_nodes_recovery::prepare(std::move(node), options.lost);
-  if (!prepared) return report_failure(prepared.error().text);
-  const auto& recovery = *prepared;
-  if (const auto checked = check_other_nodes(config, recovery, options); !checked)
-    return report_failure(checked.error().text);
-  fmt::print("The cluster {} will continue without {}.\n{}\n", config.name,
-             fmt::join(options.lost, ", "), fmt::join(recovery.description(), "\n"));
+void print_recovery_plan(const cluster_config& config, const metadata::recovery_plan& plan,
+                         bool has_entities) {
+  print_line("The cluster {} will continue {}.", config.name,
+             plan.order.lost.empty() ? "with all its nodes"
+                                     : fmt::format("without {}", fmt::join(plan.order.lost, ", ")));
+  for (const auto& each : plan.description) print_line("{}", each);
+  print_line("Any other partition has a majority, and is not changed.");
+  if (has_entities)
+    print_line(
+        "The partitions may have lost different periods of time. A message between entities may "
+        "therefore be lost, a timer may fire again, and an effect may run again.");
   std::fflush(stdout);
-  if (!options.yes)
-    if (const auto confirmed = confirm_recovery(options.node); !confirmed)
-      return report_failure(confirmed.error().text);
-  if (const auto ran = recovery.run(); !ran) return report_failed_recovery(ran.error());
-  fmt::print("{}\n", fmt::join(recovery.next_steps(), "\n"));
-  return exit_ok;
+}
+
+status send_order(const cluster_config& config, const metadata::recovery_order& order) {
+  auto nodes = admin_nodes(config);
+  std::erase_if(nodes, [&](const node_config* each) {
+    return std::ranges::count(order.lost, each->name) > 0;
+  });
+  const auto body = make_json<message::ClusterCommand::Recovery>(
+      [&](auto out) { metadata::write_order(order, out); });
+  const auto response =
+      call_first_reachable(config, nodes, {"POST", std::string{nodes_path} + "/recover", body},
+                           2 * call_timeout(config));
+  if (!response)
+    return failure{response.error().code,
+                   response.error().text + "; repeat the command, which is safe"};
+  return (*response).status == 200 ? status{done{}}
+                                   : failure{errc::invalid_input, explanation_in(*response)};
+}
+
+bool await_recovery(const cluster_config& config, const config_schema& schema) {
+  for (unsigned i = 0; i < pending_surveys_max; ++i, std::this_thread::sleep_for(survey_interval))
+    if (!cluster_survey{config, schema}.is_pending()) return true;
+  return false;
+}
+
+/// Plans the recovery, asks the operator, and starts the recovery unless the plan is empty.
+status start_recovery(const app& application, const cluster_config& config,
+                      const config_schema& schema, const recover_options& options) {
+  const auto plan = make_recovery_plan(config, schema, options.lost);
+  if (!plan) return plan.error();
+  const auto& order = (*plan).order;
+  if (order.groups.empty() && order.lost.empty()) return done{};
+  if (order.groups.empty())
+    return failure{
+        errc::invalid_input,
+        "nothing was changed: no group lacks a majority; run `nodes remove` for each lost node"};
+  print_recovery_plan(config, *plan,
+                      std::ranges::any_of(application.services, [](const service& each) {
+                        return !each.receivers().empty();
+                      }));
+  if (options.yes) return send_order(config, order);
+  if (const auto confirmed = confirm_recovery(); !confirmed) return confirmed;
+  const auto current = make_recovery_plan(config, schema, options.lost);
+  if (!current) return current.error();
+  if ((*current).order.groups != order.groups || (*current).order.lost != order.lost)
+    return failure{
+        errc::invalid_input,
+        "nothing was changed: the cluster has changed since the plan; repeat the command"};
+  return send_order(config, (*current).order);
 }
 
 }  // namespace
 
 int run_recover_command(const app& application, const cluster_config& config,
-                        const recover_options& options) {
-  const auto* node = config.find_node(options.node);
-  if (node == nullptr)
-    return usage_error(unknown_node_message(config, options.node) +
-                       "; add a [[node]] table for a node that has joined with --join");
-  const auto storage = lock_survivor(config, *node);
-  if (!storage) return report_failure(storage.error().text);
-  ports offline;
-  offline.disk = *storage;
-  offline.random = std::make_shared<live_random>();
-  offline.log = std::make_shared<stderr_events>();
-  const auto now_ms =
-      std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
-  if (!options.lost.empty())
-    return recover_without_lost_nodes(config, {application, config, node->name, offline, now_ms},
-                                      options);
-  const forced_recovery recovery{application, config, node->name, offline, now_ms};
-
-  const auto sentences = recovery.describe();
-  if (!sentences) return report_failure(sentences.error().text);
+                        const config_schema& schema, const recover_options& options) {
+  if (const auto started = start_recovery(application, config, schema, options); !started)
+    return report_failure(started.error().text);
+  if (!await_recovery(config, schema))
+    return report_failure("the recovery has not finished; run `status`, and repeat this command");
   fmt::print(
-      "The cluster {0} will continue with only the data of {1} in {2}, under a new cluster id. The "
-      "other nodes can rejoin only with empty data directories.\n{3}\n",
-      config.name, node->name, node->data, fmt::join(*sentences, "\n"));
-  print_running_nodes(config, node->name);
-  std::fflush(stdout);
-  if (!options.yes)
-    if (const auto confirmed = confirm_recovery(node->name); !confirmed)
-      return report_failure(confirmed.error().text);
-
-  const auto id = recovery.run();
-  if (!id) return report_failed_recovery(id.error());
-  fmt::print("{} is recovered. The new cluster id is {}.\n{}\n", node->name, format_cluster_id(*id),
-             fmt::join(recovery.next_steps(), "\n"));
+      "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "
+      "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.\n");
   return exit_ok;
 }
 

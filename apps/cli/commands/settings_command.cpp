@@ -1,5 +1,6 @@
 #include "apps/cli/commands/settings_command.hpp"
 
+#include "actors/cluster/settings_rules.hpp"
 #include "actors/http/settings_api.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/table.hpp"
@@ -34,6 +35,17 @@ status check_nodes_could_start(cluster_view view, const std::string& settings, b
           "node " + each.name + " could not start with this file: " + config.error().text};
   }
   return done{};
+}
+
+/// Applies the controller's rules to `next`, so that a node does not start with a repair that the
+/// cluster would refuse.
+status check_repair(cluster_view view, const repair& next) {
+  capnp::MallocMessageBuilder arena;
+  auto command = arena.initRoot<message::ClusterCommand::Shared>();
+  write_text(next.settings, command.initSettings());
+  write_text(next.users, command.initUsers());
+  const auto updated = metadata::update_shared(view, command.asReader());
+  return updated ? status{done{}} : updated.error();
 }
 
 }  // namespace
@@ -95,10 +107,11 @@ result<text_store> offline_store(const std::string& directory, std::string_view 
   const auto earlier = load_repair(**storage).pending_in(*view);
   const auto repaired = earlier.applied_to(*view);
   const auto current = is_users ? repaired.users : repaired.settings;
-  const auto save = [earlier, is_users, current, disk = *storage](const std::string& text) {
+  const auto save = [earlier, is_users, current, view, disk = *storage](const std::string& text) {
     auto next = earlier;
     (is_users ? next.users : next.settings) = {text, current.version};
-    const auto stored = store_repair(*disk, next);
+    const auto valid = check_repair(*view, is_users ? repair{.users = next.users} : next);
+    const auto stored = valid ? store_repair(*disk, next) : valid;
     if (stored)
       fmt::print(stderr,
                  "Start the node. It uses the change at once, and passes it to the other nodes "

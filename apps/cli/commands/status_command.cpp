@@ -1,4 +1,5 @@
 #include "actors/replica/reporting.hpp"
+#include "actors/status/cluster_health.hpp"
 #include "actors/status/partition_status.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
@@ -144,19 +145,20 @@ void print_losses(cluster_status::Reader cluster) {
             status.getLostWritesUnacknowledged());
 }
 
-/// Prints the background work of each service as the node with the oldest message sees it.
 void print_outboxes(cluster_status::Reader cluster) {
-  std::map<std::string, message::NodeStatus::Outbox::Reader> worst;
+  std::vector<message::NodeStatus::Reader> statuses;
+  std::set<std::string> services;
   for (auto node : cluster.getNodes()) {
-    for (auto outbox : node.getStatus().getOutboxes()) {
-      auto& shown = worst.try_emplace(outbox.getService(), outbox).first->second;
-      if (outbox.getOldestMillis() > shown.getOldestMillis()) shown = outbox;
-    }
+    statuses.push_back(node.getStatus());
+    for (auto outbox : node.getStatus().getOutboxes()) services.insert(outbox.getService());
   }
-  for (const auto& [name, outbox] : worst)
+  for (const auto& name : services) {
+    capnp::MallocMessageBuilder arena;
+    auto sum = arena.initRoot<message::NodeStatus::Outbox>();
+    sum_outboxes(statuses, name, sum);
     fmt::print("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters\n", name,
-               outbox.getMessages(), outbox.getOldestMillis(), outbox.getTimers(),
-               outbox.getDeadLetters());
+               sum.getMessages(), sum.getOldestMillis(), sum.getTimers(), sum.getDeadLetters());
+  }
 }
 
 /// Prints the version of the program on each node, which shows the progress of an upgrade.
@@ -202,8 +204,8 @@ void print_further_findings(cluster_status::Reader cluster) {
   for (bool is_verdict = true; auto each : cluster.getFindings()) {
     const bool has_new_step = steps.insert(each.getNextStep()).second;
     if (std::exchange(is_verdict, false)) continue;
-    print_line("{}{}{}", each.getReason().cStr(), has_new_step ? "; next step: " : "",
-               has_new_step ? each.getNextStep().cStr() : "");
+    print_line("{}{}{}{}", each.getLevel() == "healthy" ? "warning: " : "", each.getReason().cStr(),
+               has_new_step ? "; next step: " : "", has_new_step ? each.getNextStep().cStr() : "");
   }
 }
 

@@ -2,7 +2,7 @@
 
 #include "actors/node/vip_setup.hpp"
 #include "apps/cli/admin_client.hpp"
-#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/posix/live_disk.hpp"
 
@@ -53,8 +53,8 @@ std::string describe_endpoints(const cluster_config& config, const node_config& 
 bool is_former_member(const std::string& data) {
   const auto storage = live_disk::open_read_only(data);
   if (!storage) return false;
-  const auto mark = read_recovery_mark(**storage, recovery_mark::former_member);
-  return mark && (*mark).has_value();
+  const auto member = check_membership(**storage);
+  return !member && member.error().code == errc::wrong_owner;
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "runtime/net/join/join_client.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/net/join/frame_stream.hpp"
@@ -19,6 +20,9 @@ using namespace std::chrono_literals;
 
 /// Covers two calls of the controller and the dial back.
 constexpr auto join_reply_timeout = 30s;
+/// A seed answers a preview from its own view. Only a new token or a new cluster makes it ask the
+/// controller, and the next attempt then succeeds.
+constexpr auto preview_reply_timeout = 3s;
 /// Twice the longest interval at which a peer dials a node whose link is down.
 constexpr auto grown_cluster_wait = 2000ms;
 /// The time after which refresh_view() asks no further node. Each attempt may take one second.
@@ -35,6 +39,7 @@ frame make_join_request(const join_request& request, std::optional<std::uint64_t
         write_node(request.node, request.priority, join.initNode());
         join.setReplaces(request.replaces);
         join.setAttemptId(request.attempt_id);
+        write_room(request.room, join.initRoom());
         if (request.token_secret.empty()) return;
         join.setTokenSecret(data_of(request.token_secret));
         join.setSigningRequest(request.signing_request);
@@ -53,6 +58,10 @@ status secure_join(frame_stream& stream, const join_request& request) {
     return failure{errc::invalid_config, "the peer's key is not the key of a node of the cluster"};
   if (request.token_secret.empty() || (!secured && secured.error().code == errc::unreachable))
     return secured;
+  for (const auto& suffix : request.revoked_suffixes)
+    if (stream.tls()->peer_key_hash().ends_with(suffix))
+      return failure{errc::unreachable,
+                     "the peer's key was revoked; pass the address of a current node to --join"};
   if (secured && is_node_of_cluster(*stream.tls(), request.cluster)) return done{};
   return failure{errc::invalid_config,
                  "the peer is not a node of the cluster that has created the join token; correct "
@@ -107,7 +116,8 @@ result<joined_cluster> ask_to_join(const endpoint& seed, const join_request& req
     return failure{
         errc::unreachable,
         dialed.error + "; pass the `address` of a node that runs with `run --node` to --join"};
-  frame_stream stream{std::move(dialed.socket), join_reply_timeout, cancel};
+  frame_stream stream{std::move(dialed.socket),
+                      probe_nonce ? join_reply_timeout : preview_reply_timeout, cancel};
   auto joined = exchange_join(stream, request, probe_nonce);
   if (joined) return joined;
   return failure{joined.error().code, to_string(seed) + ": " + joined.error().text};
@@ -148,21 +158,20 @@ std::optional<hello> await_member(const std::string& cluster, const node_config&
   return std::nullopt;
 }
 
-/// Returns a descriptor that becomes readable after one second.
-owned_socket start_one_second_timer() {
+}  // namespace
+
+owned_socket start_timer(std::chrono::seconds delay) {
   owned_socket timer{::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
-  const itimerspec once{{0, 0}, {1, 0}};
+  const itimerspec once{{0, 0}, {static_cast<time_t>(delay.count()), 0}};
   ::timerfd_settime(timer.get(), 0, &once, nullptr);
   return timer;
 }
-
-}  // namespace
 
 result<joined_cluster> preview_join(const endpoint& seed, const join_request& request, int cancel) {
   return ask_to_join(seed, request, std::nullopt, cancel);
 }
 
-result<joined_cluster> commit_join(const endpoint& seed, const join_request& request) {
+result<joined_cluster> commit_join(const endpoint& seed, const join_request& request, int cancel) {
   const auto listeners = listen_on_all(request.listen, "address");
   if (!listeners)
     return failure{has_host_name(request.listen) ? errc::unreachable : errc::invalid_config,
@@ -170,9 +179,9 @@ result<joined_cluster> commit_join(const endpoint& seed, const join_request& req
   const auto nonce = live_random{}.next();
   dialer responder;
   if (!responder.run(
-          [&](int cancel) { answer_join_probes(*listeners, request.node.id, nonce, cancel); }))
+          [&](int stop) { answer_join_probes(*listeners, request.node.id, nonce, stop); }))
     return failure{errc::unreachable, "cannot start a thread; raise the limit on processes"};
-  return ask_to_join(seed, request, nonce, -1);
+  return ask_to_join(seed, request, nonce, cancel);
 }
 
 status store_membership(live_disk& storage, const std::string& name,
@@ -192,11 +201,12 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request 
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {
     if (own_id.is_none() || std::chrono::steady_clock::now() >= deadline) break;
-    auto current = preview_join(seed, request, start_one_second_timer().get());
+    auto current = preview_join(seed, request, start_timer(1s).get());
     if (!current || current->id != own_id) continue;
-    // A node that was removed learns of the removal over its links.
-    const bool is_usable =
-        current->view.version > stored.version && current->view.find(request.node.id) != nullptr;
+    // A node that was removed or replaced learns of that over its links.
+    const bool is_usable = current->view.version > stored.version &&
+                           current->view.find(request.node.id) != nullptr &&
+                           !is_replaced_in(current->view, stored, request.node.id);
     return is_usable && store_view(storage, current->view) ? current->view : stored;
   }
   return stored;
@@ -207,7 +217,7 @@ std::optional<cluster_view> find_view(join_request request, const std::vector<en
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {
     if (std::chrono::steady_clock::now() >= deadline) break;
-    auto found = preview_join(seed, request, start_one_second_timer().get());
+    auto found = preview_join(seed, request, start_timer(1s).get());
     const auto* own = found ? found->view.find(request.node.id) : nullptr;
     // With another address, the seed may belong to another cluster of the same name.
     if (own != nullptr && own->address == request.node.address) return std::move(found->view);

@@ -7,6 +7,7 @@
 
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/join_token.hpp"
+#include "runtime/cluster/node_room.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 #include "runtime/posix/live_disk.hpp"
 
@@ -31,6 +32,8 @@ struct join_request {
   /// Set if the node is a member that starts again: the node's stored view, or an empty view. A
   /// seed whose key this view does not accept is not believed.
   view_ptr known = {};
+  node_room room = {};  ///< Lets the cluster refuse a node that is too small.
+  std::vector<std::string> revoked_suffixes = {};  ///< See token_parts.
 };
 
 /// The reply of the cluster.
@@ -41,11 +44,15 @@ struct joined_cluster {
   std::string certificates;  ///< See sign_request(). Empty unless the node joins with a token.
 };
 
+/// Returns a descriptor for the parameter `cancel`, which becomes readable after `delay`.
+owned_socket start_timer(std::chrono::seconds delay);
+
 /// Fetches the committed view from the node at `seed`, and changes nothing.
 result<joined_cluster> preview_join(const endpoint& seed, const join_request& request,
                                     int cancel = -1);
 /// Makes the node a member of the cluster of the node at `seed`.
-result<joined_cluster> commit_join(const endpoint& seed, const join_request& request);
+result<joined_cluster> commit_join(const endpoint& seed, const join_request& request,
+                                   int cancel = -1);
 
 /// Claims `storage` for the node `name`, and stores the cluster id and then the view. The node then
 /// starts like a node that has lost its replicas.

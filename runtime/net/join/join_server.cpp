@@ -4,11 +4,14 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/links/link_hello.hpp"
 #include "runtime/net/tls/certificate_authority.hpp"
+#include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/audit.hpp"
 #include "runtime/node/controller_client.hpp"
 
@@ -27,6 +30,7 @@ struct join_origin {
   bool is_loopback = false;
   std::vector<std::string> certificate_names = {};
   std::string key_hash = {};
+  std::int64_t issued_ms = 0;
 };
 
 /// The result of a request. In a failure, `unreachable` means that the new node may try again.
@@ -85,11 +89,13 @@ status authenticate_join(const node_context& self, const cluster_view& view,
                                 : refuse_join(key_hash.error().text);
     return token ? status{done{}} : token.error();
   }
-  if (!view.accepts_key(origin.key_hash, false)) return refuse_join(revoked_key_text(name));
   if (has_pinned_key(origin.certificate_names))
     return refuse_join(
         "a certificate from the cluster's own authority admits no new node; join with a token "
         "from `nodes token`");
+  if (!view.accepts_key(origin.key_hash, false) ||
+      has_revoked_name(view, origin.certificate_names, origin.key_hash, origin.issued_ms))
+    return refuse_join(revoked_key_text(name));
   // Any other name that the new node proposes could belong to any client of the same authority.
   const auto* known = view.find(node_id_of(name));
   const auto needed = known != nullptr && !known->certificate_name.empty()
@@ -186,18 +192,31 @@ frame make_join_reply(const node_context& self, const result<granted_join>& outc
 /// Writes the audit line of a join. The line names the creator of the node's token, if there is
 /// one.
 void audit_join(const node_context& self, message::ClusterCommand::Join::Reader join,
-                const cluster_view& view, const join_origin& origin) {
+                const cluster_view& view, const join_origin& origin,
+                audit_record::outcome outcome) {
+  const std::string name = join.getNode().getName();
   const auto token = std::ranges::find(view.tokens, hash_secret(text_of(join.getTokenSecret())),
                                        &join_token::secret_hash);
   const bool has_token = token != view.tokens.end();
-  audit_record{
-      self, has_token ? token->creator : "", origin.address,
-      "join " + std::string{join.getNode().getName()} + (has_token ? " token:" + token->id() : "")}
-      .finish(audit_record::outcome::ok);
+  audit_record{self, has_token ? token->creator : "", origin.address,
+               "join " + (is_valid_node_name(name) ? name : "?") +
+                   (has_token ? " token:" + token->id() : "")}
+      .finish(outcome);
+}
+
+/// Audits a join that has ended with `error`. Anybody can cause these lines, so they are limited.
+void audit_failed_join(const node_context& self, message::JoinRequest::Reader request,
+                       const join_origin& origin, const failure& error, join_audit_limit& limit) {
+  const bool is_refused = error.code == errc::invalid_config;
+  if (request.getIsPreview() && (request.getIsMember() || !is_refused)) return;
+  const std::lock_guard lock{limit.mutex};
+  if (limit.lines.should_log(host_of(origin.address) + " " + error.text, self.ports.clock->now()))
+    audit_join(self, request.getJoin(), *self.view(), origin,
+               is_refused ? audit_record::outcome::failed : audit_record::outcome::unknown);
 }
 
 frame answer_join(const node_context& self, const frame& request, const join_origin& origin,
-                  int cancel) {
+                  join_audit_limit& limit, int cancel) {
   try {
     opened_frame opened{request};
     const auto body = opened.body<message::JoinRequest>();
@@ -206,7 +225,9 @@ frame answer_join(const node_context& self, const frame& request, const join_ori
       self.ports.log->write(severity::event, std::string{body.getJoin().getNode().getName()} +
                                                  " has joined from " + origin.address +
                                                  " through " + self.name);
-    if (outcome && !body.getIsPreview()) audit_join(self, body.getJoin(), (*outcome).view, origin);
+    if (outcome && !body.getIsPreview())
+      audit_join(self, body.getJoin(), (*outcome).view, origin, audit_record::outcome::ok);
+    if (!outcome) audit_failed_join(self, body, origin, outcome.error(), limit);
     if (!outcome && !body.getIsMember())
       self.metrics
           ->make_counter("understudy_joins_rejected_total", "Join requests that were rejected")
@@ -226,10 +247,12 @@ void join_server::serve(const link_connection_ptr& connection, const frame& requ
   if (connection->tls) {
     origin.certificate_names = connection->tls->peer_names();
     origin.key_hash = connection->tls->peer_key_hash();
+    origin.issued_ms = connection->tls->peer_issued_ms();
   }
   const std::weak_ptr<link_connection> weak = connection;
-  const auto job = [node = node_, running = running_, request, origin, weak, broker](int cancel) {
-    auto reply = answer_join(*node, request, origin, cancel);
+  const auto job = [node = node_, running = running_, limit = audit_limit_, request, origin, weak,
+                    broker](int cancel) {
+    auto reply = answer_join(*node, request, origin, *limit, cancel);
     --*running;
     post(broker, join_answered{weak, std::move(reply)});
   };

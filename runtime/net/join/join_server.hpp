@@ -11,12 +11,14 @@
 
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_connection.hpp"
+#include "runtime/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 
 namespace understudy {
 
@@ -24,6 +26,12 @@ namespace understudy {
 struct join_answered {
   std::weak_ptr<link_connection> connection;
   frame reply;
+};
+
+/// Limits the audit lines of failed joins, for all threads of one server.
+struct join_audit_limit {
+  std::mutex mutex;
+  log_limiter lines;
 };
 
 /// Belongs to the link broker. Not thread-safe.
@@ -40,6 +48,7 @@ class join_server {
   dialer& threads_;
   /// The number of requests in progress, which the threads decrease.
   std::shared_ptr<std::atomic<int>> running_ = std::make_shared<std::atomic<int>>(0);
+  std::shared_ptr<join_audit_limit> audit_limit_ = std::make_shared<join_audit_limit>();
 };
 
 }  // namespace understudy

@@ -445,7 +445,8 @@ void link_broker::update_peers() {
     const auto link = other.connection();
     if (directory_.find(other.id()) == nullptr)
       remove_peer(other);
-    else if (link && link->tls && admission_->has_wrong_key(other.id(), *link->tls))
+    else if (link && (admission_->is_replaced(other.id()) ||
+                      (link->tls && admission_->has_wrong_key(other.id(), *link->tls))))
       disconnect(link);
   }
   for (const auto& changed : directory_.take_changed()) {

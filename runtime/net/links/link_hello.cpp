@@ -1,6 +1,6 @@
 #include "runtime/net/links/link_hello.hpp"
 
-#include "runtime/cluster/recovery_marks.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <algorithm>
@@ -21,11 +21,7 @@ std::string truncated_text(capnp::Text::Reader text, std::size_t length_max = na
 }
 
 link_rejection reject_unknown_node(const node_context& self, const hello& handshake) {
-  const auto view = self.view();
-  const auto version = committed_version_of(*view);
-  const bool is_same_cluster = handshake.id.is_none() || handshake.id == self.identity->id();
-  if (is_same_cluster && std::ranges::count(view->removed_nodes, handshake.node) > 0)
-    return {.reason = removed_node_text(handshake.node), .removed_by_view = version};
+  const auto version = committed_version_of(*self.view());
   return {"node '" + handshake.node + "' is not a node of cluster '" + self.cluster + "'" +
           (version != 0 && handshake.id.is_none() ? "; start a new node with --join" : "")};
 }
@@ -94,6 +90,14 @@ std::optional<link_rejection> read_rejection(const frame& f) {
   }
 }
 
+link_rejection check_former_member(const node_context& self, const hello& handshake) {
+  const bool is_same_cluster = handshake.cluster == self.cluster &&
+                               (handshake.id.is_none() || handshake.id == self.identity->id());
+  const auto version = excluding_version(*self.view(), handshake.node, handshake.view_version);
+  if (!is_same_cluster || version == 0) return {};
+  return {.reason = former_member_text(handshake.node), .removed_by_view = version};
+}
+
 link_rejection check_hello(const node_context& self, const hello& handshake,
                            std::string_view dialed, const endpoint* expected_address) {
   if (handshake.version < link_version)
@@ -106,9 +110,6 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
             "'"};
   if (dialed.empty() && !handshake.wants_addresses && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
-  const bool is_former_member = rules::supersedes(self.identity->id(), handshake.id);
-  if (expected_address == nullptr && is_former_member)
-    return {former_member_text(handshake.node, self.name)};
   if (expected_address == nullptr) return reject_unknown_node(self, handshake);
   // The address of a dialed node needs no check, because this node connected to the expected
   // address.

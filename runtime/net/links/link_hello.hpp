@@ -46,7 +46,7 @@ struct link_rejection {
   node_id foreign_node =
       {};  ///< Set if the rejected node appears to belong to another cluster with the same name.
   cluster_id peer_cluster = {};  ///< The other node's cluster id, if known.
-  /// The version of a view that lists the rejected node as removed, or 0.
+  /// The version of a view that has removed or replaced the rejected node, or 0.
   std::uint64_t removed_by_view = 0;
 };
 
@@ -65,6 +65,9 @@ frame make_rejection(const node_context& self, const link_rejection& rejection);
 std::optional<hello> read_hello(const frame& f);
 /// Returns the contents of a HelloRejected frame, or nullopt for any other or malformed frame.
 std::optional<link_rejection> read_rejection(const frame& f);
+
+/// Rejects the sender of `handshake` if this node's view has removed or replaced it.
+link_rejection check_former_member(const node_context& self, const hello& handshake);
 
 /// Validates a received Hello, the first message of a connection between two nodes.
 /// @param dialed The name of the node that this node connected to. Empty for an inbound connection.

@@ -39,6 +39,10 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
                       "that node's key tls to the directory of its own certificate",
                       received.node, name, fmt::join(tls->peer_names(), ", "))};
   const auto sender = node_id_of(received.node);
+  // A removed name may have joined again, in a view that this node lacks.
+  if (auto former = check_former_member(*node_, received);
+      !former.reason.empty() && !may_be_guest(received))
+    return former;
   if (tls != nullptr && has_wrong_key(sender, *tls))
     return {"node '" + received.node +
             "' has a key that was revoked, or is not the key with which that name has joined; stop "
@@ -72,6 +76,12 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
                    ? "; a node that has moved is admitted once its previous link times out"
                    : ""),
           sender};
+}
+
+bool peer_admission::is_replaced(node_id peer) const {
+  const auto* holder = directory_.find(peer);
+  const auto version = peers_.at(peer).last_hello.view_version;
+  return holder != nullptr && version != 0 && version < holder->identity.joined_at;
 }
 
 bool peer_admission::has_wrong_key(node_id peer, const tls_channel& tls) const {
@@ -142,16 +152,13 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   count_rejection();
   const auto own_cluster = node_->identity->id();
   // Only the node at a configured address can end this node's membership. An inbound connection may
-  // come from a test cluster that was recovered from a copy of a data directory.
-  if (!dialed.empty() && rules::supersedes(reason.peer_cluster, own_cluster))
-    stop_as_former_member(*node_, std::string{dialed});
-  // A view that is older than this node's view may predate a second join under the same name.
+  // come from a test cluster that was recovered from a copy of a data directory. A view that is
+  // older than this node's view may predate a second join under the same name.
   if (!dialed.empty() && reason.peer_cluster == own_cluster &&
       reason.removed_by_view > committed_version_of(*node_->view()))
-    stop_as_removed_node(*node_);
+    stop_as_former_member(*node_);
   const bool foreign = !reason.foreign_node.is_none();
-  // A former member must not make this node doubt its own identity.
-  if (foreign && !rules::supersedes(own_cluster, reason.peer_cluster))
+  if (foreign)
     node_->identity->record_foreign_node(reason.foreign_node, reason.reason,
                                          node_->ports.clock->now());
   if (!should_log(std::string{dialed} + reason.reason)) return;

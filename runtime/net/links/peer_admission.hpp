@@ -37,6 +37,8 @@ class peer_admission {
   link_rejection check(hello received, const std::string& remote_address, std::string_view dialed,
                        const tls_channel* tls);
 
+  /// Returns true if another process has taken the name of `peer` since its last handshake.
+  bool is_replaced(node_id peer) const;
   /// Returns true if the committed view does not allow the key in the certificate of `peer`.
   bool has_wrong_key(node_id peer, const tls_channel& tls) const;
 

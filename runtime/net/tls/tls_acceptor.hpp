@@ -34,7 +34,7 @@ struct tls_connection {
   owned_socket socket;                   ///< The non-blocking socket.
   std::unique_ptr<tls_channel> channel;  ///< Encrypts and decrypts all further bytes.
   std::string plaintext = {};            ///< The data that has arrived with the handshake's end.
-  /// The user that the client's certificate names, if the users file contains that user.
+  /// The user that the client's certificate names, if the node knows that user.
   login client = {};
 };
 

@@ -101,6 +101,8 @@ class tls_channel {
   bool peer_has_name(std::string_view name) const;
   /// Returns the public_key_hash() of the peer's certificate. Empty unless the peer is a node.
   const std::string& peer_key_hash() const { return peer_key_hash_; }
+  /// Returns the issue_time_ms() of the peer's certificate, or 0 without a certificate.
+  std::int64_t peer_issued_ms() const { return peer_issued_ms_; }
   /// Returns the login of USER if the peer's certificate contains the name "USER.user.CLUSTER" and
   /// does not come from the cluster's own authority. Otherwise returns nullopt.
   std::optional<login> peer_user(std::string_view cluster) const;

@@ -1,5 +1,6 @@
 #include "runtime/simulation/faults/foreign_cluster.hpp"
 
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/simulation/world.hpp"
 
@@ -12,6 +13,15 @@ endpoint address_of(const std::string& name) {
   return {name, 1};
 }
 
+/// Returns true if the view of `acceptor` excludes `dialer`, which then stops, as in production.
+bool rejects_former_member(const node_context& acceptor, const node_context& dialer) {
+  const auto view = acceptor.view();
+  if (view->removed_nodes.empty()) return false;
+  if (excluding_version(*view, dialer.name, 0) <= dialer.view()->version) return false;
+  stop_as_former_member(dialer);
+  return true;
+}
+
 /// Returns true if `acceptor` accepts a link from `dialer`. A real node dials from the configured
 /// address, and a foreign node dials from a different address. On rejection, both nodes record the
 /// reason, as in production.
@@ -22,17 +32,13 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   const auto acceptor_cluster = acceptor_context->identity->id();
   const auto dialer_cluster = dialer_context->identity->id();
   const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
-  if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign()) return true;
+  if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign())
+    return !rejects_former_member(*acceptor_context, *dialer_context);
   const auto reason = rules::check_same_cluster(
       acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
       {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},
       address_of(dialer_context->name));
   if (reason.empty()) return true;
-  if (rules::supersedes(dialer_cluster, acceptor_cluster)) return false;
-  if (rules::supersedes(acceptor_cluster, dialer_cluster)) {
-    stop_as_former_member(*dialer_context, acceptor_context->name);
-    return false;
-  }
   acceptor_context->identity->record_foreign_node(dialer_context->id, reason,
                                                   acceptor_context->ports.clock->now());
   dialer_context->identity->record_foreign_node(acceptor_context->id, reason,

@@ -81,6 +81,8 @@ class disk_port final : public understudy::disk {
  public:
   explicit disk_port(std::shared_ptr<disk_access> access) : access_(std::move(access)) {}
 
+  disk_space space() const override { return access_->space(); }
+
   result<std::unique_ptr<file>> open(const std::string& path, open_mode mode) override {
     if (!is_inside_data_directory(path)) return outside_error(path);
     auto* disk = access_->begin_operation();
@@ -150,6 +152,11 @@ disk_image* disk_access::begin_operation() {
   if (image_ == nullptr || operations_left_ == 0) return nullptr;
   if (operations_left_ != UINT64_MAX) --operations_left_;
   return image_;
+}
+
+disk_space disk_access::space() const {
+  const auto total = image_ == nullptr ? 0 : image_->capacity();
+  return {total, total == 0 ? 0 : total - std::min(total, image_->used_bytes())};
 }
 
 std::shared_ptr<understudy::disk> make_disk_port(std::shared_ptr<disk_access> access) {

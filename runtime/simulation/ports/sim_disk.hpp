@@ -175,6 +175,8 @@ class disk_access {
   /// Counts one disk operation and returns the disk on which to perform the operation. Returns null
   /// if this handle is closed, or if the number of operations set by fail_after() is used up.
   disk_image* begin_operation();
+  /// Returns the space of the disk, without counting an operation.
+  disk_space space() const;
 
  private:
   disk_image* image_;

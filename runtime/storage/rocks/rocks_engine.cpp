@@ -40,6 +40,9 @@ class rocks_state_engine final : public state_engine {
       return created.error();
     auto opened = open_state(location, number, true);
     if (!opened) return opened.error();
+    // RocksDB syncs the files in its directory, but not the name of that directory.
+    if (auto synced = location.storage->sync_directory(location.directory); !synced)
+      return synced.error();
     return std::unique_ptr<state>{std::move(*opened)};
   }
 
@@ -92,9 +95,11 @@ class rocks_state_engine final : public state_engine {
     db_options.bytes_per_sync = 1u << 20;
     db_options.compression = rocksdb::kLZ4Compression;
     // Compact files with many tombstones early, so that scans need not skip the tombstones for
-    // long.
+    // long. The ratio covers a few deletes of large records: on a full disk, no further write would
+    // cause the compaction that frees their space.
     db_options.table_properties_collector_factories = {
-        rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512)};
+        rocksdb::NewCompactOnDeletionCollectorFactory(1024, 512, 0.5)};
+    db_options.manifest_preallocation_size = 64u << 10;  // The default is 4 MiB for each replica.
     db_options.info_log = std::make_shared<null_logger>();
     db_options.stats_dump_period_sec = 0;
     db_options.stats_persist_period_sec = 0;

@@ -19,7 +19,7 @@ namespace understudy::rocks {
 namespace {
 
 constexpr std::uint32_t format_version = 1;
-constexpr std::size_t metadata_bytes = 36;
+constexpr std::size_t metadata_bytes = 44;
 /// RocksDB's size limit for keys and values, minus room for the key prefix.
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max() - 64;
 
@@ -83,7 +83,7 @@ rocks_state::~rocks_state() {
 }
 
 /// Encodes the metadata: format version (u32), store number (u64), applied index (u64), applied
-/// epoch (u64) and record count (u64).
+/// epoch (u64), record count (u64) and record bytes (u64).
 std::string rocks_state::encode_metadata() const {
   std::string bytes;
   put_u32(bytes, format_version);
@@ -91,6 +91,7 @@ std::string rocks_state::encode_metadata() const {
   put_u64(bytes, applied_.index.value);
   put_u64(bytes, applied_.epoch.value);
   put_u64(bytes, size_);
+  put_u64(bytes, bytes_);
   return bytes;
 }
 
@@ -106,6 +107,7 @@ status rocks_state::load() {
                    db_->path() + ": the database does not match the snapshot that references it"};
   applied_ = {{get_u64(bytes.data() + 12)}, {get_u64(bytes.data() + 20)}};
   size_ = get_u64(bytes.data() + 28);
+  bytes_ = get_u64(bytes.data() + 36);
   durable_ = applied_.index;
   return done{};
 }
@@ -129,47 +131,51 @@ record_bytes rocks_state::get(std::string_view key) const {
   return {std::move(copy), value.size()};
 }
 
-bool rocks_state::exists(std::string_view key) const {
+/// Returns the size of the record `key`, or nullopt if the record does not exist.
+std::optional<std::size_t> rocks_state::stored_bytes(std::string_view key) const {
   if (auto it = batch_keys_.find(key); it != batch_keys_.end()) return it->second;
-  if (batch_cleared_ || size_ == 0) return false;
+  if (batch_cleared_ || size_ == 0) return std::nullopt;
   encode_key(key_buffer_, slot_of(key), key);
   rocksdb::PinnableSlice value;
   const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
-  if (!outcome.IsNotFound()) throw_if_failed(outcome);
-  return outcome.ok();
+  if (outcome.IsNotFound()) return std::nullopt;
+  throw_if_failed(outcome);
+  return key.size() + value.size();
 }
 
 void rocks_state::clear() {
   throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(slot_count)));
   batch_keys_.clear();
   batch_cleared_ = true;
-  size_ = 0;
+  size_ = bytes_ = 0;
 }
 
 void rocks_state::add_to_batch(const state_change& change) {
   if (change.kind == change_kind::cleared) return clear();
   ensure(change.key.size() <= length_max && change.value.size() <= length_max, change.key.size(),
          change.value.size());
-  const bool existed = exists(change.key);
+  const auto before = stored_bytes(change.key);
   const bool is_put = change.kind == change_kind::put;
-  if (!existed && !is_put) return;
+  if (!before && !is_put) return;
   encode_key(key_buffer_, slot_of(change.key), change.key);
   throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value})
                          : batch_.Delete(key_buffer_));
-  size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(existed);
-  batch_keys_[change.key] = is_put;
+  size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(before.has_value());
+  auto& after = batch_keys_[change.key];
+  after = is_put ? std::optional{change.key.size() + change.value.size()} : std::nullopt;
+  bytes_ += after.value_or(0) - before.value_or(0);
 }
 
 void rocks_state::apply(std::span<const state_change> changes, const entry_id& entry) {
   batch_.Clear();
   batch_keys_.clear();
   batch_cleared_ = false;
-  const auto before = std::pair{applied_, size_};
+  const auto before = std::tuple{applied_, size_, bytes_};
   for (const auto& change : changes) add_to_batch(change);
   applied_ = entry;
   throw_if_failed(batch_.Put(rocksdb::Slice{metadata_key}, encode_metadata()));
   const auto written = db_->db().Write(no_wal_options(), &batch_);
-  if (!written.ok()) std::tie(applied_, size_) = before;
+  if (!written.ok()) std::tie(applied_, size_, bytes_) = before;
   throw_if_failed(written);
   unflushed_bytes_ += batch_.GetDataSize();
   batch_keys_.clear();  // The keys point into the caller's memory.

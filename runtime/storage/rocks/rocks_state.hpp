@@ -14,6 +14,7 @@
 #include <rocksdb/write_batch.h>
 
 #include <deque>
+#include <optional>
 #include <unordered_map>
 
 namespace understudy::rocks {
@@ -37,6 +38,7 @@ class rocks_state final : public state, public persistent_state {
   entry_id applied() const override { return applied_; }
   bool prepare_apply(log_index synced) override;
   std::uint64_t size() const override { return size_; }
+  std::uint64_t bytes() const override { return bytes_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override;
   persistent_state* persistence() override { return this; }
@@ -55,7 +57,7 @@ class rocks_state final : public state, public persistent_state {
   };
 
   void add_to_batch(const state_change& change);
-  bool exists(std::string_view key) const;
+  std::optional<std::size_t> stored_bytes(std::string_view key) const;
   void clear();
   std::string encode_metadata() const;
   /// Advances durable_, the last log index on disk, past the memtable flushes that RocksDB has
@@ -70,6 +72,7 @@ class rocks_state final : public state, public persistent_state {
   std::size_t memtable_bytes_;
   entry_id applied_;
   std::uint64_t size_ = 0;
+  std::uint64_t bytes_ = 0;
   log_index durable_;
   std::deque<pending_flush> pending_flushes_;
   bool flush_requested_ = false;
@@ -77,8 +80,8 @@ class rocks_state final : public state, public persistent_state {
 
   // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;
-  /// For each key in batch_, whether the record exists after the batch.
-  std::unordered_map<std::string_view, bool, keyed_hash> batch_keys_;
+  /// For each key in batch_, the result of stored_bytes() after the batch.
+  std::unordered_map<std::string_view, std::optional<std::size_t>, keyed_hash> batch_keys_;
   bool batch_cleared_ = false;
   mutable std::string key_buffer_;
 };

@@ -64,6 +64,13 @@ class slot_tables {
     if (tree->second.size() == 0) trees_.erase(tree);
     return true;
   }
+  /// Returns the total size of the blocks in the slot of the hash `hash`.
+  std::size_t bytes_in_slot(std::uint64_t hash) const {
+    const auto* table = find(slot_of_hash(hash));
+    if (table && !table->empty()) return table->bytes();
+    const auto* tree = find_tree(slot_of_hash(hash));
+    return tree ? tree->bytes() : 0;
+  }
   bool has_trees() const { return !trees_.empty(); }
   void prefetch(std::uint32_t slot) const {
     if (const auto* table = find(slot)) understudy::prefetch(table);
@@ -124,6 +131,7 @@ class memory_state final : public state {
   }
   entry_id applied() const override { return applied_; }
   std::uint64_t size() const override { return size_; }
+  std::uint64_t bytes() const override { return bytes_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override {
     const auto bookmark = budget.take_bookmark(first_slot);
@@ -179,11 +187,10 @@ class memory_state final : public state {
     if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_body(hash);
   }
   void apply_change(const state_change& change, std::uint64_t hash) {
-    switch (change.kind) {
-      case change_kind::put: return put(change.key, hash, change.value);
-      case change_kind::erased: return erase(change.key, hash);
-      case change_kind::cleared: return clear();
-    }
+    if (change.kind == change_kind::cleared) return clear();
+    bytes_ -= tables_->bytes_in_slot(hash);
+    change.kind == change_kind::put ? put(change.key, hash, change.value) : erase(change.key, hash);
+    bytes_ += tables_->bytes_in_slot(hash);
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
     ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
@@ -195,13 +202,14 @@ class memory_state final : public state {
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
     tables_ = std::make_unique<slot_tables>();
-    size_ = 0;
+    size_ = bytes_ = 0;
   }
 
   keyed_hash secret_;
   std::unique_ptr<slot_tables> tables_ = std::make_unique<slot_tables>();
   std::shared_ptr<const slot_tables> cleared_;
   std::uint64_t size_ = 0;
+  std::uint64_t bytes_ = 0;  ///< Includes the header and the padding of each record.
   entry_id applied_;
   std::vector<std::uint64_t> hashes_;  ///< Table hashes of the changes that are being applied.
 };

@@ -71,6 +71,8 @@ class slot_table {
   /// Empties the table, and passes the ownership of all blocks to the caller.
   std::vector<std::byte*> take_blocks();
   bool empty() const { return count_ == 0; }
+  /// Returns the total size of the blocks.
+  std::size_t bytes() const { return bytes_; }
 
   /// Returns the cost of for_each() in scan_budget steps, where one step is a visit of one record.
   /// Empty buckets are cheap, but are counted because a table never shrinks.

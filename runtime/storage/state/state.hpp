@@ -79,6 +79,8 @@ class state {
     return true;
   }
   virtual std::uint64_t size() const = 0;
+  /// Returns the total size of the keys and values.
+  virtual std::uint64_t bytes() const = 0;
   bool empty() const { return size() == 0; }
   /// Calls `visit` for the records in hash slot (bucket of keys) `first_slot` and the following
   /// slots, until `budget` is spent. Visits whole slots, and at least one slot, unless `budget` has

@@ -1,17 +1,15 @@
-// Tests forced recovery, dropped services, backup and restore in elastic clusters, and the moves
+// Tests dropped services, old disk images, backup and restore in elastic clusters, and the moves
 // among 30 nodes.
 #include <understudy/testing.hpp>
 
 #include "actors/backup/backup_agent.hpp"
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
-#include "actors/cluster/forced_recovery.hpp"
-#include "actors/cluster/lost_nodes_recovery.hpp"
-#include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "tests/support/record_counter.hpp"
+#include "tests/support/simulated_console.hpp"
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -54,10 +52,6 @@ cluster_options three_replicas_of(replication_pattern pattern, std::size_t nodes
 
 // -- Recovery
 
-class discarded_log final : public log_sink {
-  void write(severity, std::string_view, std::initializer_list<log_field>) override {}
-};
-
 /// An elastic cluster without the invariants that forbid the loss of committed entries. All
 /// numbered counters have the value 1.
 class recoverable_cluster {
@@ -66,9 +60,6 @@ class recoverable_cluster {
       : config_(config_of(options)),
         world({.nodes = names_of(config_), .seed = options.seed}, make_program(program_, config_)),
         operations(world, make_program(program_, config_)) {
-    // The command `run` records the partition counts in this way.
-    for (const auto& node : world.nodes())
-      EXPECT_TRUE(validate_data_directory(config_, *offline(node).disk));
     EXPECT_EQ(settle(), "");
     EXPECT_EQ(increment_numbered(client("a"), 1), numbered_counters);
     world.run_for(2s);
@@ -92,25 +83,8 @@ class recoverable_cluster {
     return operations.describe_pending_work();
   }
 
-  /// Stops `node`, runs `recover --lost`, and starts the node. Returns the output or the error.
-  std::string recover(const std::string& node, const std::vector<std::string>& lost) {
-    world.node(node).kill();
-    auto plan = lost_nodes_recovery::prepare({program_, config_, node, offline(node), 1}, lost);
-    EXPECT_TRUE(!plan || plan->run());
-    world.node(node).start();
-    world.run_for(1s);
-    if (!plan) return plan.error().text;
-    return fmt::format("{}\n{}", fmt::join(plan->description(), "\n"),
-                       fmt::join(plan->next_steps(), "\n"));
-  }
-
-  /// Runs `recover` on the stopped node `node`. Returns the output or the error.
-  std::string recover_alone(const std::string& node) {
-    const forced_recovery recovery{program_, config_, node, offline(node), 1};
-    const auto sentences = recovery.describe();
-    if (!sentences) return sentences.error().text;
-    EXPECT_TRUE(recovery.run());
-    return fmt::format("{}", fmt::join(*sentences, "\n"));
+  std::string recover(const std::vector<std::string>& lost) {
+    return simulated_console{world, config_}.recover(lost);
   }
 
   /// Restarts `node` with a program that has the counter service, or only another service.
@@ -144,13 +118,6 @@ class recoverable_cluster {
     for (const auto& each : config.nodes) names.push_back(each.name);
     return names;
   }
-  ports offline(const std::string& node) {
-    ports made;
-    made.disk = sim::make_disk_port(std::make_shared<sim::disk_access>(world.node(node).disk()));
-    made.random = std::make_shared<sim::random_stream>(world.random().next());
-    made.log = std::make_shared<discarded_log>();
-    return made;
-  }
 
   const app program_ = single_service_app(counter_service)();
   const cluster_config config_;
@@ -164,53 +131,6 @@ class recoverable_cluster {
 };
 
 class ElasticRecovery : public testing::TestWithParam<replication_pattern> {};
-
-// Partition i is on the nodes i to i + 2 of six. The metadata group is on a, b and c.
-TEST(RecoveredView, PrefersAJoiningNodeToAWitnessAndTurnsALastWitnessIntoAReplica) {
-  const auto a = node_id_of("a"), b = node_id_of("b"), c = node_id_of("c"), d = node_id_of("d");
-  cluster_view view{.nodes = {{a, "a"}, {b, "b"}, {c, "c"}, {d, "d"}}};
-  view.nodes[2].is_witness = true;
-  view.placements["kv"].partitions = {
-      *metadata::begin_move(group_kind::raft, {.replicas = {a, b, c}}, d, {}, 2)};
-  const auto with_d = metadata::view_without_lost_majorities(view, {{a, b}});
-  EXPECT_EQ(with_d.replicas_of("kv", 0), std::vector{d});
-  EXPECT_TRUE(with_d.find(c)->is_witness);
-  EXPECT_FALSE(metadata::view_without_lost_majorities(view, {{a, b, d}}).find(c)->is_witness);
-}
-
-TEST_P(ElasticRecovery, KeepsAllSurvivorsAfterTheLossOfTheMetadataMajority) {
-  recoverable_cluster run{three_replicas_of(GetParam(), 6)};
-  for (const auto* node : {"a", "b"}) run.world.node(node).crash();
-  EXPECT_THAT(run.recover("f", {"a", "b"}), HasSubstr("must begin on c"));
-  EXPECT_THAT(run.recover("c", {"a", "x"}), HasSubstr("no node \"x\""));
-  const auto output = run.recover("c", {"a", "b"});
-  EXPECT_THAT(output, HasSubstr("The metadata group continues on c."));
-  EXPECT_THAT(output, HasSubstr("ARE LOST, even if they were acknowledged"));
-  if (GetParam() == replication_pattern::leader_follower) {
-    EXPECT_THAT(output, HasSubstr("start the node again: f."));
-    EXPECT_THAT(run.recover("f", {"a", "b"}), HasSubstr("f keeps the log up to entry"));
-  }
-  EXPECT_THAT(run.recover("c", {"a", "b"}), HasSubstr("no group that lacks a majority"));
-  ASSERT_EQ(run.settle(), "");
-  EXPECT_EQ(run.operations.view()->generation(), 2u);
-  EXPECT_THAT(run.operations.view()->removed_nodes, testing::UnorderedElementsAre("a", "b"));
-  for (const auto* node : {"a", "b"}) run.world.node(node).start();
-  run.world.node("c").crash();
-  EXPECT_EQ(increment_numbered(run.client("d"), 2), numbered_counters);
-}
-
-TEST_P(ElasticRecovery, ContinuesAloneAndGrowsBackByItself) {
-  recoverable_cluster run{three_replicas_of(GetParam(), 3, 2)};
-  for (const auto& node : run.world.nodes()) run.world.node(node).crash();
-  EXPECT_THAT(run.recover_alone("c"), HasSubstr("ARE LOST, even if they were acknowledged"));
-  run.world.node("c").start();
-  EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters);
-  for (const auto* node : {"a", "b"}) run.world.node(node).restart_empty();
-  ASSERT_EQ(run.settle(), "");
-  run.world.node("c").crash();
-  EXPECT_EQ(increment_numbered(run.client("a"), 3), numbered_counters);
-}
-
 INSTANTIATE_TEST_SUITE_P(Patterns, ElasticRecovery,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leaderless));
@@ -260,7 +180,7 @@ TEST_P(ElasticRecovery, RestoresADroppedServiceWhoseMajorityWasRemoved) {
   run.upgrade_all(true);
   EXPECT_THAT(metadata::plan_moves(*run.operations.view(), {}).pause_reason,
               HasSubstr("docs/operate/recovery.md"));
-  EXPECT_THAT(run.recover("a", {"b", "c"}), HasSubstr("counter continues on a."));
+  EXPECT_THAT(run.recover({"b", "c"}), HasSubstr("counter continues with the"));
   ASSERT_EQ(run.settle(), "");
   EXPECT_EQ(increment_numbered(run.client("e"), 2), numbered_counters);
 }
@@ -288,36 +208,6 @@ TEST_P(ElasticRecovery, ANodeReturnsWithADiskImageFromBeforeTheMoves) {
       run.world.node("d").crash();
       EXPECT_EQ(increment_numbered(run.client("e"), 4), numbered_counters);
     }
-}
-
-TEST(LostNodes, APartitionWithoutASurvivorStartsEmpty) {
-  for (const auto pattern :
-       {replication_pattern::leader_follower, replication_pattern::leaderless}) {
-    auto options = three_replicas_of(pattern, 4, 4);
-    options.replicas = 1;
-    recoverable_cluster run{options};
-    run.world.node("d").crash();
-    run.world.node("b").crash();  // Keeps the metadata group from committing.
-    EXPECT_THAT(run.recover("a", {"d"}), HasSubstr("has no surviving replica"));
-    run.world.node("b").start();
-    ASSERT_EQ(run.settle(), "");
-    const auto kept = increment_numbered(run.client("c"), 2);
-    EXPECT_GT(kept, 0);
-    EXPECT_LT(kept, numbered_counters);
-    EXPECT_EQ(increment_numbered(run.client("c"), 2), numbered_counters - kept);
-  }
-}
-
-TEST(LostNodes, TheSoleSurvivorKeepsTheReplicasThatMovedToIt) {
-  auto options = three_replicas_of(replication_pattern::leader_follower, 4, 4);
-  recoverable_cluster run{options};
-  run.operations.set_membership("a", node_membership::draining);
-  ASSERT_EQ(run.settle(), "");
-  for (const auto& node : run.world.nodes()) run.world.node(node).crash();
-  EXPECT_THAT(run.recover_alone("a"), HasSubstr("holds no data"));
-  EXPECT_THAT(run.recover_alone("d"), testing::Not(HasSubstr("ALL RECORDS ARE LOST")));
-  run.world.node("d").start();
-  EXPECT_EQ(increment_numbered(run.client("d"), 2), numbered_counters);
 }
 
 // -- Backup and restore

@@ -106,6 +106,28 @@ TEST_P(RequestLimits, StopTheSendsOfARequestAndOfATimer) {
   EXPECT_FALSE(cluster.client_at("a").read(us::ref<sink>{"flooded"}).wait().exists());
 }
 
+struct padder : us::actor {
+  using requests = us::list<Arm>;
+  void on(Arm::Reader request, Source::Builder reply) { reply.initLastError(request.getCount()); }
+};
+
+TEST(ActorLimits, StopAHandlerBeforeItAllocatesAHugeReply) {
+  courier_cluster cluster{{}, [] {
+                            auto application = courier_app();
+                            application.actors = {us::on_each_node<padder>("padder")};
+                            return application;
+                          }};
+  const auto call = [&](unsigned bytes) {
+    return cluster.client_at("a")
+        .call<Arm>(us::ref<padder>{"a"}, [&](auto arm) { arm.setCount(bytes); })
+        .wait();
+  };
+  const auto stopped = call(50u << 20);
+  EXPECT_THAT(stopped.error_message(), HasSubstr("request too large"));
+  EXPECT_FALSE(stopped.rejected());
+  EXPECT_TRUE(call(1000).done());
+}
+
 TEST_P(RequestLimits, ReportMisuseOfTheApiAsABug) {
   auto cluster = cluster_of(limited_service);
   const us::ref<careless> target{"c"};

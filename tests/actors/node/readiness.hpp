@@ -3,8 +3,7 @@
 
 #include <understudy/testing.hpp>
 
-#include "actors/status/node_status.hpp"
-#include "actors/status/readiness.hpp"
+#include "tests/support/simulated_console.hpp"
 
 namespace understudy {
 
@@ -12,17 +11,8 @@ namespace understudy {
 /// time until the node has answered.
 inline std::string unready_reason(simulated_cluster& cluster, const std::string& node,
                                   const reported_service& service) {
-  const auto context = cluster.node(node).context();
-  const auto admin = context ? context->registry->find(admin_key()) : caf::actor{};
-  if (!admin) return "the node is not serving";
-  const auto reason = std::make_shared<std::optional<std::string>>();
-  cluster.node(node).call([&] {
-    post(admin, node_snapshot_query{[reason, service](const auto& view) {
-           *reason = node_unready_reason(*view, {service});
-         }});
-  });
-  (void)cluster.advance_until([&] { return reason->has_value(); }, std::chrono::seconds{1});
-  return reason->value_or("the node does not respond");
+  const auto snapshot = snapshot_of(cluster.node(node));
+  return snapshot ? node_unready_reason(*snapshot, {service}) : "the node does not respond";
 }
 
 /// Polls /readyz on `node` as a rolling update does. Returns the last error, or an empty string

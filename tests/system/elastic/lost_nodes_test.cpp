@@ -4,12 +4,9 @@
 
 #include <gmock/gmock.h>
 
-#include <csignal>
-
 namespace understudy::test {
 namespace {
 
-using namespace std::chrono_literals;
 using testing::HasSubstr;
 
 constexpr int surviving_keys = 40;
@@ -20,17 +17,6 @@ void expect_surviving_keys(const process_cluster& cluster, const std::string& no
     const auto key = std::to_string(i);
     ASSERT_TRUE(eventually([&] { return client.run({"GET", key}).text == key; })) << key;
   }
-}
-
-process_cluster::command_result recover_stopped(process_cluster& cluster, const std::string& node,
-                                                const std::string& lost) {
-  if (cluster.running(node)) {
-    cluster.signal(node, SIGTERM);
-    EXPECT_EQ(cluster.wait_for_exit(node, 30s), 0) << cluster.output(node);
-  }
-  auto recovered = cluster.command(node, "recover --yes --node " + node + " --lost " + lost);
-  cluster.start(node);
-  return recovered;
 }
 
 // Partition i is on the nodes i to i + 2. The metadata group is on a, b and c.
@@ -46,22 +32,21 @@ TEST(LostNodes, TheSurvivorsKeepTheirDataAndCanBeBackedUp) {
     ASSERT_EQ(client.run({"SET", std::to_string(i), std::to_string(i)}).text, "OK");
   cluster.kill_hard("a");
   cluster.kill_hard("c");
-  const auto refused = cluster.command("b", "recover --yes --node c --lost a,b");
-  EXPECT_EQ(refused.code, 1);
-  EXPECT_THAT(refused.output, HasSubstr("nothing was changed: b is running"));
+  const auto is_refused = [&](const std::string& reason) {
+    const auto ran = cluster.command("d", "recover --yes --lost a,b");
+    return ran.code == 1 && ran.output.find("nothing was changed: " + reason) != std::string::npos;
+  };
+  EXPECT_TRUE(eventually([&] { return is_refused("b is running"); }));
   cluster.kill_hard("b");
+  EXPECT_TRUE(eventually([&] { return is_refused("no status from c"); }));
 
-  const auto first = recover_stopped(cluster, "c", "a,b");
-  ASSERT_EQ(first.code, 0) << first.output;
-  EXPECT_THAT(first.output, HasSubstr("The metadata group continues on c."));
-  EXPECT_THAT(first.output, HasSubstr("start the node again: e."));
-  ASSERT_TRUE(eventually(
-      [&] { return cluster.http_get("e", "/api/v1/nodes").find("leaving") != std::string::npos; }));
-  const auto second = recover_stopped(cluster, "e", "a,b");
-  ASSERT_EQ(second.code, 0) << second.output;
-  for (const std::string node : {"a", "b"})
-    ASSERT_TRUE(
-        eventually([&] { return cluster.command("c", "nodes remove " + node).code == 0; }, 60s));
+  cluster.start("c");
+  ASSERT_TRUE(eventually([&] { return !cluster.http_get("c", "/api/v1/status").empty(); }));
+  const auto recovered = cluster.command("d", "recover --yes --lost a,b");
+  ASSERT_EQ(recovered.code, 0) << recovered.output;
+  EXPECT_THAT(recovered.output, HasSubstr("The metadata group continues"));
+  EXPECT_THAT(recovered.output, HasSubstr("kv/0 continues with the log of c"));
+  EXPECT_THAT(recovered.output, HasSubstr("kv/4 continues with the log of e"));
   expect_surviving_keys(cluster, "d");
 
   const auto file = cluster.directory() + "/kv.backup";

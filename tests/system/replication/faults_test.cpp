@@ -74,9 +74,9 @@ TEST(FullDisk, OnOneNodeDoesNotBlockWrites) {
 // All disks are full. Writes are rejected with the reason, and reads are still served.
 TEST(FullDisk, OnAllNodesRejectsWritesAndServesReads) {
   process_cluster cluster;
-  small_disk a{cluster.directory() + "/a", "40m"};
-  small_disk b{cluster.directory() + "/b", "40m"};
-  small_disk c{cluster.directory() + "/c", "40m"};
+  small_disk a{cluster.directory() + "/a", "80m"};
+  small_disk b{cluster.directory() + "/b", "80m"};
+  small_disk c{cluster.directory() + "/c", "80m"};
   if (!c.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   cluster.start_all();
   const auto leader = cluster.wait_for_leader();

@@ -232,15 +232,17 @@ TEST_F(LeaderlessProcesses, OneFullDiskDoesNotBlockWrites) {
 // Node a has space, but no write quorum does. Node a reports a warning, and deletes still replicate
 // to the full disks.
 TEST_F(LeaderlessProcesses, AcceptsDeletesWhenTheOtherDisksAreFull) {
-  const small_disk b{cluster_.directory() + "/b", "40m"}, c{cluster_.directory() + "/c", "40m"};
+  const small_disk b{cluster_.directory() + "/b", "64m"}, c{cluster_.directory() + "/c", "64m"};
   if (!b.mounted()) GTEST_SKIP() << "mounting a tmpfs needs root";
   start_all();
   const std::string value(64 << 10, 'v');
   int keys = 0;
   ASSERT_TRUE(eventually([&] {
-    return run("a", {"SET", std::to_string(++keys), value}).starts_with("MISCONF");
+    std::string reply;
+    while ((reply = run("a", {"SET", std::to_string(keys), value})) == "OK") ++keys;
+    return reply.starts_with("MISCONF") &&
+           cluster_.http_get("a", "/readyz").find("disk full: kv") != std::string::npos;
   }));
-  EXPECT_NE(cluster_.http_get("a", "/readyz").find("disk full: kv"), std::string::npos);
   for (int i = 1; i < keys / 2; ++i) ASSERT_EQ(run("c", {"DEL", std::to_string(i)}), "1") << i;
 }
 

@@ -186,7 +186,9 @@ TEST_F(SharedSettings, AreRepairedOfflineWithoutCredentialsOrAMajority) {
   cluster.start("b");
   EXPECT_TRUE(eventually([&] { return logs_in("b", "rescue"); }));
   EXPECT_TRUE(cluster.logs("has passed its offline repair"));
-  EXPECT_TRUE(cluster.logs("action=repair add:rescue:operate,moves.rebuild_after_seconds:77"));
+  for (const std::string result : {"unknown", "ok"})
+    for (const auto* change : {"add:rescue:operate", "moves.rebuild_after_seconds:77"})
+      EXPECT_THAT(cluster.output("a"), HasSubstr("result=" + result + " action=repair " + change));
   EXPECT_EQ(view_of("a").rebuild_after_ms, 77'000u);
 
   // A file that returns, as from a backup of the machine, undoes nothing.
@@ -197,6 +199,24 @@ TEST_F(SharedSettings, AreRepairedOfflineWithoutCredentialsOrAMajority) {
   cluster.start("a");
   EXPECT_TRUE(cluster.logs("has dropped its offline repair"));
   EXPECT_FALSE(logs_in("a", "rescue"));
+}
+
+TEST_F(SharedSettings, EndARefusedRepairButKeepItsUsers) {
+  stop("a");
+  cluster.secrets["rescue"] = cluster.users("add rescue --role operate --data " + path("a"));
+  edit("users = ", "# users = ");
+  EXPECT_THAT(cluster.command("a", "settings apply --data " + path("a")).output,
+              HasSubstr("everybody could operate"));
+  edit("# users = ", "anonymous = \"read\"\nusers = ");
+  edit("[service.kv]\n", "[service.kv]\nreplicas = 3\n");
+  ASSERT_EQ(cluster.command("a", "settings apply --data " + path("a")).code, 0);
+  // The stopped node does not know that only two nodes remain for the three replicas.
+  ASSERT_TRUE(prints("nodes drain c --no-wait", "c is draining"));
+  cluster.start("a");
+  ASSERT_TRUE(cluster.logs("result=failed action=repair cluster.anonymous"));
+  EXPECT_TRUE(eventually([&] { return cluster.https("GET /metrics").starts_with("401"); }));
+  for (const auto* node : {"a", "b"})
+    EXPECT_TRUE(eventually([&] { return logs_in(node, "rescue"); }));
 }
 
 using Revocation = SharedSettings;
@@ -225,10 +245,44 @@ TEST_F(Revocation, CutsOffAStolenNodeThatCannotBeRemovedYet) {
       cluster.operate("users list --admin 127.0.0.1:" + std::to_string(cluster.admin_port("c")))
           .output,
       HasSubstr("reports as revoked"));
+  {
+    const scoped_variable certificate{"UNDERSTUDY_TLS", cluster.authority.issue_user("admin")};
+    const auto admin = "127.0.0.1:" + std::to_string(cluster.admin_port("c"));
+    EXPECT_THAT(cluster.command("a", "users list --admin " + admin).output,
+                HasSubstr("reports as revoked"));
+  }
+  auto options = token();
+  options.insert(options.end(), {"--join", "127.0.0.1:" + std::to_string(cluster.link_port("c"))});
+  EXPECT_THAT(failed_join("d", options), HasSubstr("the peer's key was revoked"));
   wipe("c");
   cluster.authority.issue_node("c");
   cluster.start("c");
   EXPECT_TRUE(prints("status", "healthy: all 3 nodes"));
+}
+
+TEST_F(Revocation, CoversACertificateThatWasRenewedWhileTheNodeWasDown) {
+  stop("c");
+  const auto files = cluster.authority.issue_node("c");
+  cluster.last_line_of("nodes revoke c");
+  cluster.start("c");
+  ASSERT_TRUE(cluster.logs("has a key that was revoked"));
+  cluster.kill_hard("c");
+  cluster.authority.issue_node("c");
+  cluster.last_line_of("nodes remove c");
+  EXPECT_THAT(failed_join("c", {"--tls", files}), HasSubstr("was revoked"));
+}
+
+TEST_F(Revocation, CoversTheKeyFromATokenAndNamesTheNodesThatAreBehind) {
+  cluster.join("d", "a", token());
+  ASSERT_TRUE(cluster.is_ready("d"));
+  ASSERT_TRUE(prints("status", "healthy: all 4 nodes"));
+  const auto key = view_of("d").find(node_id_of("d"))->key_hash;
+  stop("c");
+  EXPECT_THAT(cluster.operate("nodes remove d --no-wait").output,
+              HasSubstr("warning: c has not confirmed"));
+  cluster.start("c");
+  ASSERT_TRUE(eventually([&] { return view_of("a").find(node_id_of("d")) == nullptr; }));
+  EXPECT_THAT(view_of("a").revoked_keys, testing::Contains(key));
 }
 
 // k3s-io/k3s#6663
@@ -236,7 +290,9 @@ TEST_F(Revocation, EndsTokensByUseByCommandAndWithTheirCreator) {
   const auto used = token();
   cluster.join("d", "a", used);
   ASSERT_TRUE(cluster.is_ready("d"));
-  EXPECT_THAT(failed_join("e", used), HasSubstr("used up"));
+  for (const auto* node : {"e", "f"}) EXPECT_THAT(failed_join(node, used), HasSubstr("used up"));
+  EXPECT_THAT(cluster.output("a"), AllOf(HasSubstr("result=failed action=join e token:"),
+                                         Not(HasSubstr("action=join f"))));
   EXPECT_THAT(cluster.output("a"),
               testing::ContainsRegex("user=admin client=[^ ]+ result=ok action=join d token:"));
 

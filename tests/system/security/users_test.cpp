@@ -4,12 +4,16 @@
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 
+#include <capnp/message.h>
+#include <capnp/serialize.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
+
+#include "actors/backup/backup.capnp.h"
 
 namespace understudy::test {
 namespace {
@@ -281,6 +285,18 @@ TEST(Users, OperateTheClusterFromTheCommandLine) {
   EXPECT_TRUE(cluster.logs("result=ok action=POST /api/v1/nodes/b/undrain"));
   EXPECT_EQ(cluster.command("a", "backup --to /dev/null").code, 0);
   EXPECT_TRUE(cluster.logs("result=ok action=backup"));
+  for (const auto* words : {"set shop --role read --prefix x", "rotate shop", "retire shop"})
+    cluster.users(words);
+  EXPECT_TRUE(cluster.logs("retire:shop"));
+  EXPECT_THAT(cluster.output("a"), testing::ContainsRegex("set:shop:read.prefix:x.*rotate:shop"));
+
+  // The node refuses a step of an attempt that was never opened.
+  capnp::MallocMessageBuilder request;
+  request.initRoot<message::BackupRequest>().setStep(message::BackupRequest::Step::BEGIN);
+  const auto words = capnp::messageToFlatArray(request);
+  cluster.https("POST /api/v1/backup", cluster.bearer("admin"),
+                {words.asChars().begin(), words.asChars().size()});
+  EXPECT_TRUE(cluster.logs("result=failed action=restore"));
 }
 
 }  // namespace

@@ -89,19 +89,12 @@ class operated_cluster : public process_cluster {
     return list.find(R"("moves":[])") != list.npos &&
            list.find(R"("in_metadata_group":false)") == list.npos;
   }
-  /// Removes the tables of b and c from the configuration file, and returns the previous content.
-  std::string keep_only_a() const {
-    std::ifstream in{config_file()};
-    std::string all{std::istreambuf_iterator<char>{in}, {}};
-    std::ofstream{config_file()} << all.substr(0, all.find("[[node]]\nname = \"b\""));
-    return all;
-  }
   /// Runs `recover` with a terminal on which the operator types `answer`.
   command_result recover_interactively(const std::string& answer) const {
     const int terminal = ::posix_openpt(O_RDWR | O_NOCTTY);
     EXPECT_TRUE(::grantpt(terminal) == 0 && ::unlockpt(terminal) == 0);
     EXPECT_EQ(::write(terminal, answer.data(), answer.size()), std::ssize(answer));
-    auto ran = command("a", std::string{"recover --node a <"} + ::ptsname(terminal));
+    auto ran = command("a", std::string{"recover --lost b,c <"} + ::ptsname(terminal));
     ::close(terminal);
     return ran;
   }
@@ -229,26 +222,21 @@ TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
 
 // -- docs/operate/recovery.md
 
-TEST(LostMajority, IsRecoveredOnlyOnAStoppedNodeAfterAConfirmation) {
+TEST(LostMajority, IsRecoveredOnlyAfterAConfirmation) {
   operated_cluster cluster{raft};
   cluster.write_everywhere("1");
   for (const auto* node : {"b", "c"}) cluster.kill_hard(node);
   EXPECT_TRUE(eventually([&] {
-    return cluster.command("a", "status").output.find("command recover") != std::string::npos;
+    return cluster.command("a", "status").output.find("recover --lost b,c") != std::string::npos;
   }));
-  EXPECT_THAT(cluster.command("a", "recover --node a --yes").output, HasSubstr("a is running"));
-  cluster.stop("a");
-  for (const auto& refused : {cluster.command("a", "recover --node a </dev/null"),
+  for (const auto& refused : {cluster.command("a", "recover --lost b,c </dev/null"),
                               cluster.recover_interactively("no\n")}) {
     EXPECT_EQ(refused.code, 1);
-    EXPECT_THAT(refused.output, HasSubstr("Members to remove: b, c."));
+    EXPECT_THAT(refused.output, HasSubstr("will continue without b, c."));
     EXPECT_THAT(refused.output, HasSubstr("nothing was changed"));
   }
-  fs::remove_all(cluster.data("b"));
-  EXPECT_THAT(cluster.command("a", "recover --node b --yes").output, HasSubstr("no directory"));
-  EXPECT_FALSE(fs::exists(cluster.data("b")));
+  EXPECT_THAT(cluster.command("a", "recover --lost b,x --yes").output, HasSubstr("has no node"));
   EXPECT_EQ(cluster.recover_interactively("yes\n").code, 0);
-  cluster.start("a");
   EXPECT_TRUE(cluster.wait_until_ready());
   EXPECT_EQ(cluster.run("a", {"INCR", "x"}), "2");
 }
@@ -265,29 +253,30 @@ TEST_P(LostMajorityOf, ContinuesAloneStopsFormerMembersAndGrowsBack) {
   cluster.write_everywhere("1");
   cluster.stop("a");
   ASSERT_TRUE(eventually([&] { return cluster.run("b", {"SET", "x", "lost"}) == "OK"; }));
-  // b and c keep running with the full configuration file, as if behind a network partition.
-  const auto full_file = cluster.keep_only_a();
-  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
+  // b and c are only frozen, as if behind a network partition.
+  for (const auto* node : {"b", "c"}) cluster.signal(node, SIGSTOP);
   cluster.start("a");
+  ASSERT_TRUE(cluster.succeeds("recover --lost b,c --yes"));
+  for (const auto* node : {"b", "c"}) cluster.signal(node, SIGCONT);
   for (const auto* node : {"b", "c"}) {
     EXPECT_EQ(cluster.wait_for_exit(node, 30s), 1);
-    EXPECT_THAT(cluster.output(node), HasSubstr("is a former member"));
+    ASSERT_THAT(cluster.output(node), HasSubstr("was removed from the cluster"));
   }
   ASSERT_TRUE(cluster.wait_until_ready());
   EXPECT_EQ(cluster.run("a", {"INCR", "x"}), "2");
 
-  cluster.stop("a");
-  std::ofstream{cluster.config_file()} << full_file;
-  EXPECT_THAT(cluster.command("a", "run --node b").output,
-              HasSubstr("move its data directory away"));
-  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));  // Records the nodes of the file.
-  // The first recovery has revoked the keys of b and c.
-  for (const std::string node : {"b", "c"})
-    ASSERT_TRUE(
-        !fs::exists(cluster.data("certs")) ||
-        cluster.succeeds("certs node " + node + " --dir " + cluster.data("certs").string()));
-  cluster.start("a");
-  for (const auto* node : {"b", "c"}) cluster.start_empty(node);
+  EXPECT_THAT(cluster.command("a", "run --node b").output, HasSubstr("empty its data directory"));
+  for (const std::string node : {"b", "c"}) {
+    std::vector<std::string> options;
+    if (const auto certs = cluster.data("certs"); fs::exists(certs)) {
+      // The recovery has revoked the keys of b and c.
+      ASSERT_TRUE(cluster.succeeds("certs node " + node + " --dir " + certs.string()));
+      options = {"--tls", (certs / node).string()};
+    }
+    fs::remove_all(cluster.data(node));
+    cluster.join(node, "a", options);
+  }
+  ASSERT_TRUE(cluster.wait_until_ready()) << cluster.output("b");
   ASSERT_TRUE(eventually([&] { return cluster.has_grown_back(); }, 60s));
   ASSERT_TRUE(cluster.wait_until_ready());
   cluster.kill_hard("a");
@@ -302,7 +291,7 @@ INSTANTIATE_TEST_SUITE_P(Patterns, LostMajorityOf,
                              {recovery_setup{raft + "partitions = 4\nstate = \"rocksdb\"\n"},
                               recovery_setup{leader_leader}})));
 
-TEST(LostMajority, OfATestCopyDoesNotStopTheOriginalCluster) {
+TEST(LostMajority, OfATestCopyIsRefusedWhileTheOriginalClusterAnswers) {
   operated_cluster original{raft};
   original.write_everywhere("1");
   original.stop("a");
@@ -311,17 +300,17 @@ TEST(LostMajority, OfATestCopyDoesNotStopTheOriginalCluster) {
     GTEST_SKIP() << "the clusters have different authorities";
   }
   fs::copy(original.data("a"), copy.directory() + "/a", fs::copy_options::recursive);
-  copy.use_foreign_address("b", original);
-  ASSERT_EQ(copy.command("a", "recover --node a --yes").code, 0);
   original.start("a");
   copy.start("a");
-  ASSERT_TRUE(copy.wait_until_ready());
-  ASSERT_TRUE(
-      eventually([&] { return original.output("b").find("not linked") != std::string::npos; }));
+  // The copied view has the addresses of the original nodes.
+  ASSERT_TRUE(eventually([&] {
+    return copy.command("a", "recover --lost b,c --yes").output.find("b is running") !=
+           std::string::npos;
+  }));
+  ASSERT_TRUE(original.wait_until_ready());
   original.stop("c");
   original.write_everywhere("2");
   EXPECT_FALSE(fs::exists(original.data("b") / "cluster_id/FORMER_MEMBER"));
-  EXPECT_EQ(redis_client(copy.redis_port("a"), 20'000).run({"GET", "x"}).text, "1");
 }
 
 class Recipe : public testing::TestWithParam<std::string> {
@@ -353,12 +342,9 @@ TEST_P(Recipe, CopiesAClusterToOtherMachinesAsASecondCluster) {
 
 TEST_P(Recipe, ContinuesAfterAMajorityOfTheDisksIsLost) {
   cluster.stop_all();
-  const bool is_raft = GetParam() == raft;
-  if (is_raft) {
-    ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
-  }
   cluster.start("a");
   for (const auto* node : {"b", "c"}) cluster.start_empty(node);
+  ASSERT_TRUE(cluster.succeeds("recover --yes"));
   ASSERT_TRUE(cluster.wait_until_ready());
   EXPECT_EQ(cluster.run("c", {"INCR", "x"}), "2");
 }
@@ -402,8 +388,8 @@ TEST(Recipes, RecoverTheLastCopyOfAWrite) {
     fs::remove_all(service / name);
     fs::rename(service / (name + ".damaged"), service / name);
   }
-  ASSERT_TRUE(cluster.succeeds("recover --node a --yes"));
   cluster.start("a");
+  ASSERT_TRUE(cluster.succeeds("recover --lost b,c --yes"));
   EXPECT_TRUE(cluster.reads("a", "1"));
 }
 
@@ -411,9 +397,6 @@ TEST(Recipes, TurnAWitnessIntoAVoterThatCanBeTheSurvivor) {
   operated_cluster cluster{raft + "witnesses = [\"c\"]\n"};
   ASSERT_EQ(cluster.run("a", {"SET", "x", "1"}), "OK");
   cluster.stop("c");
-  const auto refused = cluster.command("a", "recover --node c --yes");
-  EXPECT_EQ(refused.code, 1);
-  EXPECT_THAT(refused.output, HasSubstr("c is a witness of kv"));
   ASSERT_TRUE(cluster.succeeds("nodes remove c"));
   fs::remove_all(cluster.data("c"));
   cluster.join("c", "a");
@@ -421,11 +404,8 @@ TEST(Recipes, TurnAWitnessIntoAVoterThatCanBeTheSurvivor) {
     return cluster.http_get("a", "/api/v1/status").find(R"("c","kind":"voter")") !=
            std::string::npos;
   }));
-  cluster.stop("c");
-  const auto recovered = cluster.command("a", "recover --node c --yes");
-  EXPECT_THAT(recovered.output, HasSubstr("WARNING: a is running"));
-  cluster.start("c");
-  EXPECT_EQ(cluster.wait_for_exit("a", 30s), 1);
+  for (const auto* node : {"a", "b"}) cluster.kill_hard(node);
+  ASSERT_TRUE(cluster.succeeds("recover --lost a,b --yes"));
   EXPECT_TRUE(cluster.reads("c", "1"));
 }
 

@@ -1,4 +1,4 @@
-// AUTH and ACL: log a client in, and describe the users. The users change only in the users file.
+// AUTH and ACL: log a client in, and describe the users. Only the command `users` changes them.
 #include "apps/kv/commands/command_context.hpp"
 #include "apps/kv/frontend/local/local_call.hpp"
 
@@ -38,7 +38,7 @@ std::string acl_name_of(const understudy::user& entry) {
 }
 
 constexpr std::string_view acl_help_lines[] = {
-    "ACL <subcommand>. Users are changed in the users file. Subcommands are:",
+    "ACL <subcommand>. Users are changed with `kv users`. Subcommands are:",
     "LIST",
     "    Returns the rights of each user.",
     "USERS",

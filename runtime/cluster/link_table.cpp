@@ -1,0 +1,40 @@
+#include "runtime/cluster/link_table.hpp"
+
+#include "runtime/mutants.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+void link_table::record(node_id reporter, std::vector<node_id> unheard) {
+  unheard_by_[reporter] = std::move(unheard);
+}
+
+bool link_table::update(time_point now, duration delay) {
+  std::map<node_id, std::size_t> deaf_reporters;
+  for (const auto& [reporter, unheard] : unheard_by_)
+    for (const auto each : unheard) ++deaf_reporters[each];
+  std::map<link, time_point> suspected;
+  for (const auto& [reporter, unheard] : unheard_by_)
+    for (const auto each : unheard) {
+      if (deaf_reporters[each] >= unheard_by_.size()) continue;
+      const link ends = std::minmax(reporter, each);
+      const auto known = suspected_since_.find(ends);
+      suspected[ends] = known == suspected_since_.end() ? now : known->second;
+    }
+  suspected_since_ = std::move(suspected);
+  std::map<node_id, unsigned> counts;
+  for (const auto& [ends, since] : suspected_since_) {
+    if (now - since < delay || mutant(bug::cut_link_ignored)) continue;
+    ++counts[ends.first];
+    ++counts[ends.second];
+  }
+  return std::exchange(counts_, counts) != counts;
+}
+
+unsigned link_table::cut_links(node_id node) const {
+  const auto found = counts_.find(node);
+  return found == counts_.end() ? 0 : found->second;
+}
+
+}  // namespace understudy

@@ -1,0 +1,45 @@
+#pragma once
+/// Detects a partial network partition: two nodes that cannot reach each other, although both run.
+///
+/// No node forwards the frames of another node, so a leader must be a node that all others reach.
+/// Each heartbeat lists the nodes that the sender does not hear. Suppose that a does not hear b. If
+/// c hears b, then b runs, and the link between a and b is *cut*. If c does not hear b either, b is
+/// simply down. A link counts as cut only after a delay, because the nodes notice a failure or a
+/// start at different times.
+///
+/// Only the event loop uses the table. Source: Alfatafta et al., "Toward a Generic Fault Tolerance
+/// Technique for Partial Network Partitioning" (2020).
+
+#include "messages/ids.hpp"
+#include "runtime/ports/clock.hpp"
+
+#include <map>
+#include <utility>
+#include <vector>
+
+namespace understudy {
+
+class link_table {
+ public:
+  /// Records the nodes that `reporter`, which may be the local node, does not hear.
+  void record(node_id reporter, std::vector<node_id> unheard);
+  /// Discards the report of a node that the local node no longer hears.
+  void forget(node_id reporter) { unheard_by_.erase(reporter); }
+  /// Evaluates the reports. Returns true if the result of cut_links() has changed for any node.
+  bool update(time_point now, duration delay);
+
+  /// Returns the number of cut links of `node`.
+  unsigned cut_links(node_id node) const;
+  /// Returns true if `node` is the local node, or if the local node hears it.
+  bool is_running(node_id node) const { return unheard_by_.contains(node); }
+  bool has_cut_links() const { return !counts_.empty(); }
+
+ private:
+  using link = std::pair<node_id, node_id>;  ///< The smaller id comes first.
+
+  std::map<node_id, std::vector<node_id>> unheard_by_;
+  std::map<link, time_point> suspected_since_;
+  std::map<node_id, unsigned> counts_;
+};
+
+}  // namespace understudy

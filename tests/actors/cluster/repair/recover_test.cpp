@@ -1,0 +1,233 @@
+// Tests the command `recover` in simulation. Partition i starts on the nodes i to i + 2, and the
+// metadata group on a, b and c.
+#include "tests/actors/cluster/repair/operated_cluster.hpp"
+#include "tests/support/soak.hpp"
+
+namespace understudy::repair {
+namespace {
+
+class ForcedRecovery : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, ForcedRecovery, all_patterns);
+
+void lose(operated_cluster& run, const std::vector<std::string>& names) {
+  run.crash(names);
+  run.world.run_for(4s);
+}
+
+TEST_P(ForcedRecovery, StopsAReturningMajorityAndGrowsBackToThreeNodes) {
+  operated_cluster run{options_for(GetParam(), 3, 2)};
+  lose(run, {"a"});
+  EXPECT_EQ(run.increment("b", 2), counters);
+  run.crash({"b", "c"});
+  run.node("a").start();
+  ASSERT_EQ(run.await_status("recover --lost b,c", 10s), "");
+  ASSERT_THAT(run.console.recover({"b", "c"}),
+              HasSubstr("ARE LOST, even if they were acknowledged"));
+  EXPECT_EQ(run.increment("a", 2), counters);
+  EXPECT_EQ(run.console.recover({"b", "c"}), "no group lacks a majority");
+
+  for (const auto* name : {"b", "c"}) run.node(name).start();
+  run.world.run_for(5s);
+  for (const auto* name : {"b", "c"})
+    ASSERT_THAT(run.node(name).exit_message(), HasSubstr("was removed from the cluster"));
+  for (const auto* name : {"d", "e"}) run.operations.join(name, {}, false);
+  ASSERT_EQ(run.settle(), "");
+  lose(run, {"a"});
+  EXPECT_EQ(run.increment("d", 3), counters);
+}
+
+TEST_P(ForcedRecovery, KeepsTheDataOfAllSurvivors) {
+  operated_cluster run{options_for(GetParam(), 6, 6)};
+  lose(run, {"a", "b"});
+  const auto plan = run.console.recover({"a", "b"});
+  EXPECT_THAT(plan, HasSubstr("The metadata group continues"));
+  EXPECT_THAT(plan, Not(HasSubstr("courier/1")));
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.await_healthy(), "");
+  lose(run, {"c"});
+  EXPECT_EQ(run.increment("d", 2), counters);
+}
+
+TEST_P(ForcedRecovery, RepairsTheGroupsOfRunningNodesThatLostTheirDisks) {
+  for (const auto& wiped : {std::pair{"a", "b"}, {"b", "c"}, {"a", "c"}}) {
+    SCOPED_TRACE(std::string{wiped.first} + wiped.second);
+    operated_cluster run{options_for(GetParam(), 3, 2)};
+    for (const auto* name : {wiped.first, wiped.second}) run.node(name).restart_empty();
+    run.world.run_for(20s);
+    const auto verdict = run.console.findings().front();
+    const bool is_raft = GetParam() == raft_pattern;
+    EXPECT_EQ(verdict.level, is_raft ? health_level::unavailable : health_level::degraded);
+    EXPECT_THAT(verdict.reason, HasSubstr("has lost its quorum"));
+    EXPECT_THAT(verdict.next_step, HasSubstr("recover"));
+    for (const auto& name : run.world.nodes())
+      EXPECT_EQ(run.console.unready_reason(name).empty(), !is_raft) << name;
+    ASSERT_THAT(run.console.recover({}), HasSubstr("The metadata group continues"));
+    ASSERT_EQ(run.settle(), "");
+    ASSERT_EQ(run.await_healthy(), "");
+    EXPECT_EQ(run.increment("b", 2), counters);
+  }
+}
+
+TEST_P(ForcedRecovery, CanBeRepeatedAfterPowerLossesAtRandomMoments) {
+  for_each_seed(1, test::soak_seeds(30), [](std::uint64_t) {
+    auto options = options_for(GetParam(), 5, 2);
+    options.replicas = 0;
+    operated_cluster run{options};
+    lose(run, {"a", "b", "e"});
+    auto& random = run.world.random();
+    for (const auto limit_ms : {20u, 400u, 1500u})
+      run.world.after(1ms * static_cast<int>(random.next() % limit_ms),
+                      [&] { run.node(random.next() % 2 ? "c" : "d").restart(); });
+    (void)run.console.start_recovery({"a", "b", "e"});
+    run.world.run_for(2s);
+    ASSERT_THAT(run.console.recover({"a", "b", "e"}), Not(HasSubstr("ALL RECORDS")));
+    ASSERT_EQ(run.settle(), "");
+    EXPECT_EQ(run.increment("d", 2), counters);
+  });
+}
+
+TEST(Recover, RefusesUnknownNamesRunningNodesAndSilentSurvivors) {
+  operated_cluster run{options_for(raft_pattern, 4, 1)};
+  lose(run, {"a", "b", "d"});
+  const auto version = run.operations.view()->version;
+  EXPECT_THAT(run.console.recover({"a", "x"}), HasSubstr("no node \"x\""));
+  EXPECT_THAT(run.console.recover({"a", "b", "c", "d"}), HasSubstr("c is running"));
+  EXPECT_THAT(run.console.recover({"a", "b"}), HasSubstr("no status from d"));
+  EXPECT_EQ(run.operations.view()->version, version);
+}
+
+cluster_options five_voters() {
+  auto options = options_for(raft_pattern, 5, 1);
+  options.replicas = 0;
+  return options;
+}
+
+/// Leaves two survivors, of which a has missed the last increment.
+void lose_all_but_a_and(operated_cluster& run, const std::string& survivor) {
+  lose(run, {"a"});
+  ASSERT_EQ(run.increment("b", 2), counters);
+  run.world.run_for(1s);
+  for (const auto& name : run.world.nodes())
+    if (name != survivor) run.node(name).crash();
+  run.world.run_for(4s);
+  run.node("a").start();
+  run.world.run_for(2s);
+}
+
+TEST(Recover, KeepsTheBestLogOfAllSurvivors) {
+  operated_cluster run{five_voters()};
+  lose_all_but_a_and(run, "b");
+  EXPECT_THAT(run.console.recover({"c", "d", "e"}), HasSubstr("continues with the log of b"));
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.increment("a", 3), counters);
+}
+
+TEST(Recover, NeverKeepsTheLogOfAWitnessAndLetsPriorityZeroLead) {
+  auto options = five_voters();
+  options.witnesses = 1;
+  options.priorities = {{"a", 0}};
+  operated_cluster run{options};
+  lose_all_but_a_and(run, "e");
+  EXPECT_THAT(run.console.recover({"b", "c", "d"}), HasSubstr("continues with the log of a"));
+  EXPECT_EQ(run.increment("a", 2), counters);
+  run.operations.join("f", {}, false);
+  EXPECT_EQ(run.settle(), "");
+}
+
+TEST(Recover, DoesNotKeepADirectoryThatWasEmptiedMeanwhile) {
+  operated_cluster run{five_voters()};
+  lose_all_but_a_and(run, "b");
+  (void)run.console.start_recovery({"c", "d", "e"});
+  ASSERT_TRUE(run.world.run_until(
+      [&] {
+        return run.node("a").context()->view()->find_assignment("courier", 0)->surviving_disk != 0;
+      },
+      10s));
+  run.node("b").restart_empty();
+  run.world.run_for(15s);
+  EXPECT_THAT(run.console.findings().front().next_step, HasSubstr("recover"));
+  EXPECT_THAT(run.console.recover({}), HasSubstr("continues with the log of a"));
+  EXPECT_EQ(run.increment("a", 2), counters);
+}
+
+TEST(Recover, StartsAPartitionWithoutASurvivorEmpty) {
+  for (const auto pattern : {raft_pattern, replication_pattern::leaderless}) {
+    auto options = options_for(pattern, 4, 4);
+    options.replicas = 1;
+    operated_cluster run{options};
+    lose(run, {"d"});
+    EXPECT_EQ(run.console.recover({"d"}),
+              "courier/3 has no surviving replica. ALL RECORDS ARE LOST.");
+    ASSERT_EQ(run.settle(), "");
+    const auto kept = run.increment("c", 2);
+    EXPECT_GT(kept, 0);
+    EXPECT_LT(kept, counters);
+    EXPECT_EQ(run.increment("c", 2), counters - kept);
+  }
+}
+
+TEST(Recover, KeepsOnlyAsManyWitnessesAsCanVote) {
+  auto options = five_voters();
+  options.witnesses = 2;
+  operated_cluster run{options};
+  lose(run, {"a"});
+  ASSERT_EQ(run.increment("b", 2), counters);
+  lose(run, {"b", "c"});
+  run.node("a").start();
+  run.world.run_for(2s);
+  EXPECT_THAT(run.console.recover({"b", "c"}), HasSubstr("continues with the log of a"));
+  run.operations.join("f", {}, false);
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_TRUE(run.row().has_replica(node_id_of("f")));
+}
+
+TEST(Recover, HelpsAMajorityThatOnlyHasUncertainVotes) {
+  operated_cluster run{options_for(raft_pattern, 3, 1)};
+  run.crash({"a", "b", "c"});
+  for (const auto* name : {"a", "b"}) {
+    run.node(name).disk().restore(run.node(name).disk().back_up(), /*copied=*/true);
+    run.node(name).start();
+  }
+  run.world.run_for(10s);
+  EXPECT_THAT(run.console.findings().front().next_step, HasSubstr("recover --lost c"));
+  EXPECT_THAT(run.console.recover({"c"}), HasSubstr("courier continues with the log"));
+  EXPECT_EQ(run.increment("a", 2), counters);
+}
+
+TEST(Recover, AddsTheSurvivorsAgainWhileTheMovesArePaused) {
+  operated_cluster run{five_voters()};
+  ASSERT_EQ(run.console.command([](auto out) { out.setPauseMoves(); }), "");
+  run.world.run_for(1s);
+  lose_all_but_a_and(run, "b");
+  (void)run.console.recover({"c", "d", "e"});
+  EXPECT_EQ(run.settle(), "");
+}
+
+TEST(Recover, RaisesTheFencingTokenOfASingleton) {
+  operated_cluster run{with_singleton(options_for(raft_pattern, 3, 1))};
+  lose(run, {"a"});
+  for (const auto* name : {"b", "c", "b", "c"}) {
+    run.node(name).restart();
+    run.world.run_for(10s);
+  }
+  const auto last = run.singleton_epoch("b");
+  ASSERT_GT(last, 1u);
+  run.crash({"b", "c"});
+  run.node("a").start();
+  run.world.run_for(1s);
+  EXPECT_THAT(run.console.recover({"b", "c"}), HasSubstr("fence continues"));
+  ASSERT_EQ(run.await_healthy(), "");
+  EXPECT_GT(run.singleton_epoch("a"), last);
+}
+
+TEST(Recover, ContinuesWithoutAnyMemberOfTheMetadataGroup) {
+  operated_cluster run{five_voters()};
+  lose(run, {"a", "b", "c"});
+  EXPECT_THAT(run.console.recover({"a", "b", "c"}), HasSubstr("authority is lost"));
+  run.operations.join("f", {}, false);
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.increment("f", 2), counters);
+}
+
+}  // namespace
+}  // namespace understudy::repair

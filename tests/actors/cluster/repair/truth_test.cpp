@@ -1,0 +1,265 @@
+// Compares the verdict and /readyz with the truth, and plays an operator who believes both.
+#include "tests/actors/cluster/repair/operated_cluster.hpp"
+#include "tests/support/soak.hpp"
+
+#include <set>
+
+namespace understudy::repair {
+namespace {
+
+bool mentions(const std::string& text, std::string_view part) {
+  return text.find(part) != std::string::npos;
+}
+
+class CutLink : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, CutLink, all_patterns);
+
+TEST_P(CutLink, StopsNoMessage) {
+  for (const auto nodes : {3u, 5u}) {
+    operated_cluster run{options_for(GetParam(), nodes, 6)};
+    run.world.network().split({"a"}, {"b"});
+    const auto deadline = run.world.now() + 10s;
+    for (int i = 0; i < counters; ++i)
+      (void)run.client("c").call<courier::Emit>(ref<courier::source>{"s" + std::to_string(i)},
+                                                [i](auto emit) { emit.setTo(std::to_string(i)); });
+    run.world.run_for(deadline - run.world.now());
+    for (const auto& name : run.world.nodes()) {
+      EXPECT_EQ(run.console.unready_reason(name), "") << name;
+      for (const auto& each : run.add_to_all(name, 0))
+        ASSERT_TRUE(each.done() && each.reply().getCount() >= 2) << name << each.error_message();
+    }
+    EXPECT_THAT(run.console.status(), StartsWith("degraded: a receives no heartbeats from b"));
+  }
+}
+
+TEST(CutLinks, MoveASingletonToANodeThatAllNodesReach) {
+  operated_cluster run{with_singleton(options_for(raft_pattern, 3, 1))};
+  for (const auto& [left, right] : {std::pair{"a", "b"}, {"b", "c"}, {"a", "c"}}) {
+    run.world.network().heal();
+    run.world.network().split({left}, {right});
+    run.world.run_for(10s);
+    for (const auto& name : run.world.nodes()) EXPECT_GT(run.singleton_epoch(name), 0u) << name;
+  }
+}
+
+TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDisk) {
+  auto options = options_for(raft_pattern, 4, 1);
+  options.configure = [](auto& config) { config.moves.bytes_per_second = 64u << 10; };
+  operated_cluster run{options};
+  run.fill(200);
+  run.operations.set_membership("a", node_membership::draining);
+  run.world.run_for(2s);
+  run.node("a").restart_empty();
+  run.world.network().start_burst(fault_kind::hold_large, 8192, 10s);  // Delays the catch-up.
+  run.world.run_for(3s);
+  EXPECT_NE(run.console.unready_reason("a"), "");
+  EXPECT_THAT(run.console.status(), StartsWith("degraded: courier is not up to date on a"));
+  ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+  run.node("b").restart_empty();
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.increment("c", 2), counters);
+}
+
+/// One run of a sweep: a random cluster in which replicas move, and its operator.
+class trial {
+ public:
+  trial(replication_pattern pattern, std::uint64_t seed)
+      : run(options_for(pattern, 3 + seed % 3, 3, {.bytes_per_second = 64u << 10})) {
+    run.fill(60);
+  }
+
+  std::vector<std::string> members() const {
+    std::vector<std::string> names;
+    for (const auto view = run.operations.view(); const auto& each : view->nodes)
+      names.push_back(each.name);
+    return names;
+  }
+  std::string any_member() { return members()[draw(members().size())]; }
+
+  void start_moves() {
+    if (const auto choice = draw(3); choice == 0) {
+      join();
+    } else if (choice == 1 && members().size() > 3 + drains_++) {
+      (void)run.console.command([&](auto out) { out.setDrain(any_member()); });
+    }
+    run.world.run_for(100ms * static_cast<int>(draw(80)));
+  }
+
+  void inject_fault() {
+    const auto first = any_member();
+    auto second = first;
+    while (second == first) second = any_member();
+    const auto kind = draw(6);
+    history += fmt::format("{} s: fault {} on {}", run.world.now() / 1s, kind, first);
+    const bool hits_both = kind == 0 || draw(2) == 0;
+    history += hits_both ? " and " + second + "\n" : "\n";
+    may_lose_quorum_ = kind != 0 && kind != 5 && hits_both;
+    if (kind == 0) return run.world.network().split({first}, {second});
+    for (const auto& name : hits_both ? std::vector{first, second} : std::vector{first}) {
+      auto& node = run.node(name);
+      if (kind == 1 || kind == 2) node.crash();
+      if (kind == 2) lost_.insert(name);
+      if (kind == 3) node.restart_empty();
+      if (kind == 4) node.disk().capacity(node.disk().used_bytes() + draw(64u << 10));
+      if (kind == 5) limit_memory(node, 0);
+    }
+  }
+
+  /// Sends requests through every node, and compares their outcomes with the signals. Returns the
+  /// first contradiction, or an empty string.
+  std::string find_lie() {
+    std::set<std::size_t> served;
+    bool is_flawless = true;
+    for (const auto& name : members()) {
+      if (!run.node(name).running()) continue;
+      std::string error;
+      for (std::size_t i = 0; const auto& each : run.add_to_all(name, 0)) {
+        const auto& text = each.error_message();
+        is_flawless &= each.done();
+        if (each.done() ||
+            (each.rejected() && (mentions(text, "space") || mentions(text, "memory"))))
+          served.insert(i);
+        else
+          error = text;
+        ++i;
+      }
+      const auto reason = run.console.unready_reason(name);
+      if (reason.empty() && !error.empty()) return name + " is ready, but: " + error;
+      if (!reason.empty() && is_flawless && !may_lose_quorum_ && !is_full(name))
+        return name + " serves, but: " + reason;
+    }
+    const auto level = run.console.findings().front().level;
+    const bool is_available = std::ssize(served) == counters;
+    if (!is_available && !may_lose_quorum_) return "a partition has lost its quorum";
+    if (level == health_level::unavailable ? is_flawless : !is_available) return "wrong verdict";
+    if (level != health_level::healthy) return {};
+    return is_flawless ? commit_a_view() : "healthy, but requests fail";
+  }
+
+  /// Takes the next step of the verdict. Returns the status, or an empty string if it is healthy.
+  std::string follow_advice() {
+    const auto verdict = run.console.findings().front();
+    if (verdict.level == health_level::healthy) return {};
+    const auto& step = verdict.next_step;
+    history += fmt::format("{} s: {}; {}\n", run.world.now() / 1s, verdict.reason, step);
+    std::vector<std::string> lost;
+    bool has_started = false;
+    for (const auto& name : members()) {
+      auto& node = run.node(name);
+      if (lost_.contains(name)) {
+        lost.push_back(name);
+      } else if (mentions(step, "start") && !node.running()) {
+        node.start();
+        has_started = true;
+      }
+      if (mentions(step, "free some space")) node.disk().capacity(0);
+      if (mentions(step, "memory")) limit_memory(node, std::nullopt);
+    }
+    if (mentions(step, "network")) run.world.network().heal();
+    if (mentions(step, "recover") && !has_started) {
+      EXPECT_TRUE(may_lose_quorum_) << history;
+      history += run.console.recover(lost) + "\n";
+    }
+    if (mentions(step, "run --join") && !has_started && joins_ < lost_.size() + 3) join();
+    for (const auto& name : mentions(step, "nodes remove") ? lost : std::vector<std::string>{})
+      history += run.console.command([&](auto out) { out.setRemove(name); });
+    run.world.run_for(15s);
+    return verdict.reason;
+  }
+
+  /// Returns false if replicas keep moving.
+  bool comes_to_rest() {
+    for (int i = 0; i < 8; ++i) {
+      const auto version = run.operations.view()->version;
+      run.world.run_for(15s);
+      if (run.operations.view()->version == version) return true;
+    }
+    return false;
+  }
+
+  /// Ends the faults of which the verdict had no reason to complain, such as a drained node that
+  /// is down.
+  void heal() {
+    run.world.network().heal();
+    for (const auto& name : members()) {
+      run.node(name).disk().capacity(0);
+      limit_memory(run.node(name), std::nullopt);
+      if (lost_.contains(name))
+        run.operations.set_membership(name, node_membership::leaving);
+      else
+        run.node(name).start();
+    }
+    may_lose_quorum_ = false;
+  }
+
+  operated_cluster run;
+  std::string history;  ///< The faults and the operator's steps.
+
+ private:
+  std::size_t draw(std::size_t count) { return run.world.random().next() % count; }
+  bool is_full(const std::string& name) { return run.node(name).disk().capacity() != 0; }
+  void join() {
+    run.operations.join("n" + std::to_string(joins_++), {}, false);
+    run.world.run_for(1s);
+  }
+  std::string commit_a_view() {
+    const auto paused = run.console.command([](auto out) { out.setPauseMoves(); });
+    return paused + run.console.command([](auto out) { out.setResumeMoves(); });
+  }
+
+  std::set<std::string> lost_;  ///< The machines that never return.
+  std::size_t joins_ = 0;
+  std::size_t drains_ = 0;  ///< Three nodes stay active, so that the cluster tolerates a failure.
+  bool may_lose_quorum_ = false;
+};
+
+class Truth : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, Truth, all_patterns);
+
+TEST_P(Truth, TheDeathOfANodeMakesNoOtherNodeUnready) {
+  operated_cluster run{options_for(GetParam(), 4, 4)};
+  run.crash({"a"});
+  for (int i = 0; i < 100; ++i, run.world.run_for(50ms))
+    for (const auto* name : {"b", "c", "d"}) ASSERT_EQ(run.console.unready_reason(name), "") << i;
+}
+
+TEST_P(Truth, TheSignalsAreTrueAndTheirAdviceLeadsToAHealthyCluster) {
+  for_each_seed(1, test::soak_seeds(100), [](std::uint64_t seed) {
+    trial t{GetParam(), seed};
+    const auto story = [&] { return t.history + t.run.console.status(); };
+    t.start_moves();
+    t.inject_fault();
+    t.run.world.run_for(20s);
+    // The requests and the signals are not simultaneous, so a contradiction must last.
+    ASSERT_EQ(t.run.await([&] { return t.find_lie(); }, 15s), "") << story();
+    ASSERT_EQ(t.run.await([&] { return t.follow_advice(); }, 150s), "") << story();
+    ASSERT_TRUE(t.comes_to_rest()) << story();
+    t.heal();
+    ASSERT_EQ(t.run.settle(), "") << story();
+    ASSERT_EQ(t.run.await([&] { return t.find_lie(); }, 10s), "") << story();
+    ASSERT_EQ(t.run.await_healthy(), "") << story();
+    EXPECT_EQ(t.run.increment(t.any_member(), 2), counters) << story();
+  });
+}
+
+TEST_P(Truth, ResetsThatWaitForReadinessLoseNoQuorumDuringMoves) {
+  for_each_seed(1, test::soak_seeds(50), [](std::uint64_t seed) {
+    trial t{GetParam(), seed};
+    const auto unready = [&] {
+      std::string reasons;
+      for (const auto& name : t.members()) reasons += t.run.console.unready_reason(name);
+      return reasons;
+    };
+    for (int i = 0; i < 6; ++i) {
+      if (i % 3 == 0) t.start_moves();
+      ASSERT_EQ(t.run.await(unready), "") << t.run.console.status();
+      t.run.node(t.any_member()).restart_empty();
+    }
+    ASSERT_EQ(t.run.settle(), "");
+    ASSERT_EQ(t.run.await_healthy(), "");
+    EXPECT_EQ(t.run.increment(t.any_member(), 2), counters);
+  });
+}
+
+}  // namespace
+}  // namespace understudy::repair

@@ -1,0 +1,134 @@
+#pragma once
+/// The operator's tools for a simulated cluster: `status`, `/readyz`, the commands of `nodes`, and
+/// `recover`. Each function advances the time until the nodes have answered.
+
+#include "actors/cluster/recovery_plan.hpp"
+#include "actors/status/node_status.hpp"
+#include "actors/status/readiness.hpp"
+#include "actors/status/verdict.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/simulation/simulation.hpp"
+
+#include <capnp/message.h>
+#include <fmt/format.h>
+
+#include <deque>
+
+namespace understudy {
+
+/// Returns the status of `node`, or null if the node does not respond.
+inline std::shared_ptr<const node_snapshot> snapshot_of(sim::node& node) {
+  const auto admin = node.running() ? node.context()->registry->find(admin_key()) : caf::actor{};
+  if (!admin) return nullptr;
+  const auto reply = std::make_shared<std::shared_ptr<const node_snapshot>>();
+  node.call([&] { post(admin, node_snapshot_query{[reply](const auto& got) { *reply = got; }}); });
+  (void)node.run_until([&] { return *reply != nullptr; }, std::chrono::seconds{1});
+  return node.running() ? *reply : nullptr;
+}
+
+class simulated_console {
+ public:
+  using names = std::vector<std::string>;
+
+  simulated_console(simulation& world, const cluster_config& config)
+      : world_(world), layout_(layout_of(config)) {
+    for (const auto& each : layout_.services) services_.push_back({each.name, each.partitions});
+  }
+
+  /// Returns the error of /readyz on `node`, or an empty string if the node is ready.
+  std::string unready_reason(const std::string& node) {
+    const auto snapshot = snapshot_of(world_.node(node));
+    if (!snapshot) return "the node does not respond";
+    const auto reason = node_unready_reason(*snapshot, services_);
+    return reason.empty() ? metadata_unready_reason(*snapshot, world_.node(node).context()->timing)
+                          : reason;
+  }
+
+  std::vector<finding> findings() {
+    survey();
+    std::vector<node_observation> observations;
+    for (const auto& name : layout_.nodes) {
+      observations.push_back({name});
+      if (statuses_.contains(name)) observations.back().status = statuses_.at(name);
+    }
+    return findings_of(assess_cluster(layout_, observations));
+  }
+
+  /// Returns one line "LEVEL: REASON; NEXT STEP" for each finding. The first line is the verdict.
+  std::string status() {
+    std::string text;
+    for (const auto& each : findings())
+      text += fmt::format("{}: {}; {}\n", name_of(each.level), each.reason, each.next_step);
+    return text;
+  }
+
+  /// Sends a command through a running node. Returns the error, or an empty string.
+  std::string command(const std::function<void(message::ClusterCommand::Builder)>& fill) {
+    survey();
+    if (statuses_.empty()) return "no node responds";
+    auto& node = world_.node(statuses_.rbegin()->first);
+    const auto error = std::make_shared<std::optional<std::string>>();
+    node.call([&] {
+      send_cluster_command(*node.context(), fill,
+                           [error](auto reply) { *error = reply ? "" : reply.error().text; });
+    });
+    (void)world_.run_until([&] { return error->has_value(); }, std::chrono::seconds{20});
+    return error->value_or("no reply");
+  }
+
+  /// Like recover(), but returns once the cluster has accepted the plan.
+  std::string start_recovery(const names& lost) {
+    for (int attempt = 0;; ++attempt) {
+      survey();
+      const auto plan = metadata::plan_recovery(*layout_.view, lost, statuses_);
+      if (!plan && plan.error().code == errc::unreachable && attempt < 20) {
+        world_.run_for(std::chrono::milliseconds{500});
+        continue;
+      }
+      if (!plan) return plan.error().text;
+      if ((*plan).order.groups.empty()) return "no group lacks a majority";
+      const auto error =
+          command([&](auto out) { metadata::write_order((*plan).order, out.initRecover()); });
+      return error.empty() ? fmt::format("{}", fmt::join((*plan).description, "\n")) : error;
+    }
+  }
+
+  /// Runs `recover --lost`. Returns the plan, or the error.
+  std::string recover(const names& lost) {
+    const auto output = start_recovery(lost);
+    for (int attempt = 0; attempt < 60; ++attempt) {
+      survey();
+      if (!metadata::is_recovery_pending(*layout_.view, statuses_)) return output;
+      world_.run_for(std::chrono::milliseconds{500});
+    }
+    return "the recovery has not finished";
+  }
+
+ private:
+  /// Collects the status of all nodes, and the newest view.
+  void survey() {
+    statuses_.clear();
+    arenas_.clear();
+    view_ptr newest;
+    for (const auto& name : names{world_.nodes()}) {
+      auto& node = world_.node(name);
+      const auto snapshot = node.paused() ? nullptr : snapshot_of(node);
+      if (!snapshot) continue;
+      auto out = arenas_.emplace_back().initRoot<message::NodeStatus>();
+      fill_node_status(out, *node.context(), *snapshot, services_, true);
+      statuses_[name] = out;
+      if (!newest || snapshot->cluster->version > newest->version) newest = snapshot->cluster;
+    }
+    if (newest) layout_.adopt(newest);
+    std::erase_if(statuses_,
+                  [this](const auto& each) { return !layout_.view->find(node_id_of(each.first)); });
+  }
+
+  simulation& world_;
+  cluster_layout layout_;
+  std::vector<reported_service> services_;
+  std::deque<capnp::MallocMessageBuilder> arenas_;
+  metadata::node_statuses statuses_;
+};
+
+}  // namespace understudy

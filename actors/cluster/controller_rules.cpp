@@ -86,7 +86,7 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::RESUME_MOVES: return set_paused(state.view, false);
     case kind::CANCEL_MOVES: return set_paused(state.view, true, /*cancels=*/true);
     case kind::RECOVER:
-      return apply_recovery(state.view, read_order(command.getRecover()), context.absent);
+      return apply_recovery(state.view, read_order(command.getRecover()), context);
     case kind::RENEW_CERTIFICATE:
       return renew_certificate(state, command.getRenewCertificate(), context);
   }

@@ -108,12 +108,13 @@ node_id recovery_coordinator(const cluster_view& view, const recovery_order& ord
 }
 
 result<std::string> apply_recovery(cluster_view& view, const recovery_order& order,
-                                   const absences& absent) {
+                                   const command_context& context) {
   for (const auto& name : order.lost) {
     const auto* node = view.find(node_id_of(name));
     if (node == nullptr) continue;
-    if (!absent.contains(node->id))
+    if (!context.absent.contains(node->id))
       return recovery_rejection(name + " is running; stop the node, or omit it from --lost");
+    revoke_unannounced_keys(view, *node, context);
     erase_node(view, *node);
   }
   for (const auto& each : order.groups) {

@@ -22,7 +22,7 @@
 
 #include <understudy/error.hpp>
 
-#include "actors/cluster/planner.hpp"
+#include "actors/cluster/controller_rules.hpp"
 
 #include <string>
 #include <vector>
@@ -56,8 +56,8 @@ recovery_order read_order(message::ClusterCommand::Recovery::Reader from);
 node_id recovery_coordinator(const cluster_view& view, const recovery_order& order);
 
 /// Carries out `order` on `view`, which already has its new version. Rejects the order if a lost
-/// node is not in `absent`, or if an assignment has changed since the plan.
+/// node is not absent, or if an assignment has changed since the plan.
 result<std::string> apply_recovery(cluster_view& view, const recovery_order& order,
-                                   const absences& absent);
+                                   const command_context& context);
 
 }  // namespace understudy::metadata

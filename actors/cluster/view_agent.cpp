@@ -267,7 +267,9 @@ class view_agent final : public node_actor {
     for (const auto& each : peers_->snapshot())
       if (each.state != node_state::alive) absent[each.node] = 0;
     next.version = first_view_version(generation);
-    if (const auto applied = apply_recovery(next, order, absent); !applied)
+    if (const auto applied = apply_recovery(
+            next, order, {node().cluster, absent, node().cluster_time_ms(), node().id});
+        !applied)
       return applied.error().text;
     recovered_version_ = order.view_version;
     accept_view(std::move(next));

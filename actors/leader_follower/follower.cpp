@@ -9,6 +9,7 @@
 #include "actors/leader_follower/replication/log_appender.hpp"
 #include "actors/leader_follower/replication/log_matching.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
+#include "actors/replica/leader_tracker.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -30,6 +31,14 @@ void follow(follower_actor* self, node_id leader) {
     follower_reads::serve_ready(self, s.reads);
   }
   election_timer::on_leader_contact(self);
+}
+
+/// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
+/// of another. Its node must not look ready for that long.
+void hide_silent_leader(follower_actor* self, message::ServiceStatus::Builder status) {
+  if (!election_timer::is_leader_alive(self, {}) &&
+      self->now() - self->state.last_contact > election_grace(self->node().timing))
+    status.setLeader("");
 }
 
 /// Enters a newer epoch and persists `new_vote`, which may name no candidate. Calls `on_done` when
@@ -323,10 +332,11 @@ caf::behavior follower(follower_actor* self) {
       on<message::ReadIndexReply>(std::bind_front(handle_read_index_reply, self)),
       forwarding_handler<message::OpenSession>(self),
   }};
-  return self->serve_role(std::move(table),
-                          {.on_node_status = [self](const node_status_changed& m) {
-                            election_timer::on_node_status(self, m);
-                          }});
+  return self->serve_role(
+      std::move(table),
+      {.on_node_status =
+           [self](const node_status_changed& m) { election_timer::on_node_status(self, m); },
+       .on_status = std::bind_front(hide_silent_leader, self)});
 }
 
 }  // namespace understudy::raft

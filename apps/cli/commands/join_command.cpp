@@ -79,18 +79,14 @@ class join_procedure {
   /// Tries the seeds in turn, until the cluster has decided or `timeout` has passed.
   result<cluster_config> run(std::chrono::seconds timeout) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
-    // Even with a timeout of 0, the first seeds get time to answer.
-    cancel_ = start_timer(std::max(timeout, std::chrono::seconds{2}));
+    // A timeout of 0 means one complete attempt with each seed.
+    if (timeout.count() > 0) cancel_ = start_timer(timeout);
     failure best;
     for (bool is_first = true;; is_first = false) {
       for (const auto& seed : own_.seeds) {
         auto joined = join_through(seed);
         if (joined || joined.error().code != errc::unreachable) return joined;
-        if (is_cancelled(cancel_.get()))
-          return best.text.empty()
-                     ? failure{errc::unreachable,
-                               to_string(seed) + " has not replied within --join-timeout"}
-                     : best;
+        if (is_cancelled(cancel_.get())) return best.text.empty() ? timed_out(seed) : best;
         // The reply of a node explains more than a refused connection.
         if (best.text.empty() || has_reached_node_) best = joined.error();
         if (is_first && &seed != &own_.seeds.back())
@@ -154,6 +150,15 @@ class join_procedure {
         return failure{has_host_name(address) ? errc::unreachable : errc::invalid_config,
                        bound.error().text};
     return done{};
+  }
+
+  failure timed_out(const endpoint& seed) const {
+    return {errc::unreachable,
+            to_string(seed) +
+                (has_reached_node_
+                     ? " has not completed the join within --join-timeout; start a majority of the "
+                       "metadata group if `status` asks for that, and repeat the command"
+                     : " has not replied within --join-timeout")};
   }
 
   result<cluster_config> join_through(const endpoint& seed) {

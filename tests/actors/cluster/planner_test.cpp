@@ -70,7 +70,7 @@ struct planned_cluster {
   bool step(const std::vector<move_report>& reports) {
     const auto nodes = view.nodes.size();
     ++view.version;
-    pause_reason = reconcile(view, reports, context.absent);
+    pause_reason = reconcile(view, reports, context.absent).pause_reason;
     bool has_changed = nodes != view.nodes.size();
     for (const auto& [name, group] : view.placements)
       for (const auto& each : group.partitions) {

@@ -106,9 +106,7 @@ TEST_P(RollingRestart, AColdStartMakesAllNodesReady) {
   ASSERT_TRUE(add("a", "x").wait().done());
   for (const auto& node : cluster.nodes()) cluster.node(node).crash();
   cluster.node("a").start();
-  // Only leader-leader replication serves without a majority.
-  EXPECT_EQ(await_ready(cluster, "a", counters, 6s).empty(),
-            GetParam().replication == replication_pattern::leader_leader);
+  EXPECT_NE(await_ready(cluster, "a", counters, 6s), "") << "every write needs a quorum";
   for (const auto* node : {"b", "c"}) {
     cluster.node(node).start();
     EXPECT_EQ(await_ready(cluster, node, counters, 10s), "");

@@ -335,8 +335,8 @@ TEST_F(TokenJoin, ReplacesANodeAndRevokesItsKey) {
   wipe("d");
   std::filesystem::rename(path("old"), path("d"));
   cluster->start("d");
-  EXPECT_TRUE(logs("d", "is not the key with which that name has joined"));
-  cluster->kill_hard("d");
+  EXPECT_TRUE(logs("d", "replaced by another process"));
+  EXPECT_EQ(cluster->wait_for_exit("d", std::chrono::seconds{30}), 1);
   remove("d");
   std::filesystem::rename(path("d"), path("old"));
   EXPECT_THAT(failed_join("d", "a", {"--tls", path("old/tls")}), HasSubstr("admits no new node"));

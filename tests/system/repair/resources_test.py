@@ -148,6 +148,7 @@ class FullDisks(unittest.TestCase):
             cluster.wait_until_healthy("a")
             cluster.check_values(keys[1::10], "b")
 
+    @only_in_soak
     def test_of_leader_leader_nodes_are_relieved_by_deletes(self):
         """Each node stores all records, so new nodes cannot help."""
         self.test_are_relieved_by_deletes(LEADER_LEADER + SMALL_LOG)
@@ -194,6 +195,7 @@ class FullDisks(unittest.TestCase):
 
 
 class SmallDisk(unittest.TestCase):
+    @only_in_soak
     def test_gets_only_the_replicas_that_fit(self, pattern=""):
         with OperatedCluster(pattern + 'durability = "interval"\n' + SMALL_LOG, joiners="de") as cluster:
             cluster.start("abc")

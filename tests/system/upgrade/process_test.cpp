@@ -1,5 +1,7 @@
 // Runs the recipes of docs/operate/upgrades.md and docs/operate/recovery.md, and the other recipes
 // for lost nodes and disks, with real processes.
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/posix/live_disk.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/scoped_variable.hpp"
@@ -39,7 +41,9 @@ class operated_cluster : public process_cluster {
     start_all();
     EXPECT_TRUE(wait_until_ready()) << output("a");
     for (const auto& node : nodes())
-      EXPECT_TRUE(eventually([&] { return fs::exists(data(node) / "cluster_id/MANIFEST"); }));
+      EXPECT_TRUE(eventually([&] {
+        return fs::exists(data(node) / "cluster_id/MANIFEST") && has_committed_view(node);
+      }));
   }
 
   fs::path data(const std::string& node) const { return fs::path{directory()} / node; }
@@ -100,6 +104,12 @@ class operated_cluster : public process_cluster {
   }
 
  private:
+  bool has_committed_view(const std::string& node) const {
+    const auto storage = live_disk::open_read_only(data(node));
+    const auto view = storage ? load_view(**storage) : storage.error();
+    return view && (*view).generation() > 0;
+  }
+
   bool tls_ = false;
 };
 

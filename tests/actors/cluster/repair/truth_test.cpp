@@ -124,7 +124,7 @@ class trial {
         ++i;
       }
       const auto reason = run.console.unready_reason(name);
-      if (reason.empty() && !error.empty()) return name + " is ready, but: " + error;
+      if (!error.empty() && stays_ready_under_load(name)) return name + " is ready, but: " + error;
       if (!reason.empty() && is_flawless && !may_lose_quorum_ && !is_full(name))
         return name + " serves, but: " + reason;
     }
@@ -197,6 +197,11 @@ class trial {
 
  private:
   std::size_t draw(std::size_t count) { return run.world.random().next() % count; }
+  /// A node without a replica notices an outage only while its clients use the partition.
+  bool stays_ready_under_load(const std::string& name) {
+    for (int i = 0; i < 3 && run.console.unready_reason(name).empty(); ++i) run.add_to_all(name, 0);
+    return run.console.unready_reason(name).empty();
+  }
   bool is_full(const std::string& name) { return run.node(name).disk().capacity() != 0; }
   void join() {
     run.operations.join("n" + std::to_string(joins_++), {}, false);

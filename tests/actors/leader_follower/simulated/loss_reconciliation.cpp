@@ -8,8 +8,6 @@
 
 namespace understudy::test {
 
-using namespace raft;
-
 namespace {
 
 journaled_loss to_journaled_loss(const loss& what) {

@@ -121,12 +121,15 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
                 "; if a majority is lost for good, use " + recover_command(health)};
   const auto reason = subject + (is_raft ? " no leader" : " too few working replicas");
   if (partition.reason.empty()) return {level, reason, wait};
+  const bool has_begun = std::ranges::any_of(partition.replicas, [](const replica_health& each) {
+    return each.role != message::Role::BOOTSTRAP && each.role != message::Role::UNKNOWN;
+  });
+  const auto last_resort =
+      has_begun ? "; if that is impossible, use " + recover_command(health) : "";
   return {
       level,
       partition.reason.starts_with(reason) ? partition.reason : reason + ": " + partition.reason,
-      missing.empty() ? wait
-                      : start_text(missing, missing.size()) + "; if that is impossible, use " +
-                            recover_command(health)};
+      missing.empty() ? wait : start_text(missing, missing.size()) + last_resort};
 }
 
 void add_outages(const cluster_health& health, std::vector<finding>& found) {

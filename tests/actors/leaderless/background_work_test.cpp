@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "messages/cluster.capnp.h"
 #include "messages/link.capnp.h"
 #include "messages/multi_writer.capnp.h"
 
@@ -147,7 +148,9 @@ TEST(LeaderlessTraffic, AnIdleClusterWritesNothingAndSendsOnlyHeartbeats) {
   EXPECT_GT(frames[capnp::typeId<message::Heartbeat>()], 0);
   // Each of the six links between replicas carries three statuses per heartbeat timeout (400 ms).
   EXPECT_LE(frames[capnp::typeId<message::SyncStatus>()], 6 * (20'000 / 133 + 1));
-  EXPECT_EQ(frames.size(), 2u);
+  // The controller asks each of the four other nodes for its room once per second.
+  EXPECT_LE(frames[capnp::typeId<message::NodeRoom>()], 4 * 21);
+  EXPECT_EQ(frames.size(), 4u);
 }
 
 }  // namespace

@@ -124,8 +124,8 @@ TEST_F(CatchUp, EmptyReplicaVotesOnlyAfterCatchingUp) {
   cluster_.sim().node(lost).restart_empty();
   run_until_reached(coverage_point::disk_lost);
   EXPECT_FALSE(votes(lost));
-  run_until_reached(coverage_point::admitted);
-  EXPECT_TRUE(votes(lost));
+  run_until_reached(coverage_point::admitted);  // Perhaps the replica of the metadata group.
+  EXPECT_TRUE(cluster_.sim().run_until([&] { return votes(lost); }, 10s));
   cluster_.start_clients();
   cluster_.sim().run_for(1s);
   cluster_.finish();

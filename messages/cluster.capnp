@@ -37,6 +37,12 @@ struct ClusterView {
   revokedKeys @9 :List(Text);
   authorityId @10 :Text;
   areMovesPaused @11 :Bool;
+  revokedNames @12 :List(RevokedName);
+
+  struct RevokedName {
+    name @0 :Text;
+    untilMillis @1 :Int64;
+  }
 
   struct Placement {
     group @0 :Text;

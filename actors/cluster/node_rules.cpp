@@ -2,7 +2,6 @@
 
 #include "actors/cluster/room_rules.hpp"
 #include "actors/leader_follower/election/leader_balancer.hpp"
-#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
@@ -14,6 +13,16 @@
 namespace understudy::metadata {
 
 namespace {
+
+constexpr std::size_t revoked_keys_max = 1024;  ///< Also bounds the revoked names.
+
+void revoke_name(cluster_view& view, const std::string& name, std::int64_t time_ms) {
+  auto& revoked = view.revoked_names;
+  revoked[name] = std::max(revoked[name], time_ms);
+  if (revoked.size() > revoked_keys_max)
+    revoked.erase(
+        std::ranges::min_element(revoked, {}, [](const auto& each) { return each.second; }));
+}
 
 /// How long a leaving node must be unreachable before the cluster stops waiting for its entries.
 constexpr std::uint64_t hand_over_absence_ms_max = 5'000;
@@ -156,7 +165,6 @@ status set_replication_factor(const cluster_view& view, const std::string& name,
 }
 
 void revoke_keys_of(cluster_view& view, const peer& node) {
-  constexpr std::size_t revoked_keys_max = 1024;
   for (auto& token : view.tokens)
     token.is_revoked |= std::ranges::count(token.admitted_keys, node.key_hash) > 0;
   auto keys = node.file_keys;

@@ -22,7 +22,7 @@ status set_replication_factor(const cluster_view& view, const std::string& name,
 void revoke_keys_of(cluster_view& view, const peer& node);
 
 /// Revokes the certificates that were issued for `node` until now, except for the keys that the
-/// nodes of `view` have announced (runtime/cluster/revoked_names.hpp). Does nothing without TLS.
+/// nodes of `view` have announced (cluster_view::revoked_names). Does nothing without TLS.
 void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context);
 
 /// Revokes the keys of the node `name`, which stays in the view until it is removed or replaced.

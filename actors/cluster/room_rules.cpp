@@ -102,11 +102,20 @@ std::string join_shortage(const cluster_view& view, cluster_room room, node_id n
 std::string loss_warning(const cluster_view& view, const absences& absent,
                          const cluster_room& room) {
   if (!room.nodes || has_plenty_of_room(view, room)) return {};
+  // Each check plans all partitions on the event loop, so only the largest nodes are checked.
+  constexpr std::size_t checked_nodes_max = 8;
+  std::multimap<std::int64_t, const peer*, std::greater<>> by_size;
   for (const auto& each : view.nodes) {
     if (each.membership != node_membership::active) continue;
-    if (auto shortage = departure_shortage(view, absent, room, each.id); !shortage.empty())
-      return "the loss of " + each.name + " could not be repaired: " + shortage;
+    std::int64_t bytes = 0;
+    if (const auto report = room.nodes->find(each.id); report != room.nodes->end())
+      for (const auto& [key, size] : report->second.replicas) bytes += size.data;
+    by_size.emplace(bytes, &each);
+    if (by_size.size() > checked_nodes_max) by_size.erase(std::prev(by_size.end()));
   }
+  for (const auto& [bytes, node] : by_size)
+    if (auto shortage = departure_shortage(view, absent, room, node->id); !shortage.empty())
+      return "the loss of " + node->name + " could not be repaired: " + shortage;
   return {};
 }
 

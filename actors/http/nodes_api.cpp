@@ -4,7 +4,6 @@
 #include "actors/status/cluster_health.hpp"
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
@@ -68,7 +67,7 @@ void respond_with_command(const node_context& node,
 http_response describe_node_keys(const node_context& node) {
   const auto view = node.view();
   if (view->generation() == 0) return http_error(503, "the node has no cluster view yet");
-  const auto revoked = revoked_hashes(*view);
+  const auto& revoked = view->revoked_keys;
   std::vector<std::string> pinned;
   for (const auto& each : view->nodes)
     if (!each.key_hash.empty()) pinned.push_back(each.key_hash);

@@ -311,7 +311,7 @@ void replica_core::report_disk_and_metrics() {
   const auto& records = open_->data->records();
   if (node.disk_space)
     node.disk_space->set_replica_size(replica_key(group_.service.name(), group_.partition),
-                                      records.bytes(), records.size(),
+                                      records.usage().bytes, records.size(),
                                       open_->data->log().changes().disk_bytes());
   if (const bool was_full = std::exchange(disk_full_, open_->data->log().is_full());
       was_full != disk_full_)

@@ -66,6 +66,15 @@ bool cluster_view::is_dropped(std::string_view group) const {
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 
+bool cluster_view::has_revoked_name(const std::vector<std::string>& names,
+                                    const std::string& key_hash, std::int64_t issued_ms) const {
+  for (const auto& each : nodes)
+    if (each.key_hash == key_hash || std::ranges::count(each.file_keys, key_hash) > 0) return false;
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return revoked_names.contains(name) && issued_ms <= revoked_names.at(name);
+  });
+}
+
 bool cluster_view::accepts_key(const std::string& key_hash, bool is_from_cluster) const {
   if (std::ranges::count(revoked_keys, key_hash) > 0) return false;
   // A node without a committed view knows no keys, and must be able to fetch a view.

@@ -200,12 +200,17 @@ struct cluster_view {
   bool is_provisional = false;
   /// The users, as written by user_table::to_toml(). The text may be empty.
   versioned_text users = {};
-  /// The `file_keys` of removed and replaced nodes, oldest first.
+  /// The hashes of the keys of removed and replaced nodes, oldest first.
   std::vector<std::string> revoked_keys = {};
   /// A hash of the authority with which the cluster signs, or empty. A change starts the renewals.
   std::string authority_id = {};
   /// True after `nodes pause`: no move starts, and the moves in progress copy no data.
   bool are_moves_paused = false;
+  /// By the name in a certificate: the time up to which all certificates issued are revoked, in
+  /// milliseconds since the Unix epoch. Suppose that the certificate of c is renewed while c is
+  /// down, and that c is then stolen. The cluster has never seen the new key, so `revoked_keys`
+  /// lacks it.
+  std::map<std::string, std::int64_t> revoked_names = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;
@@ -223,6 +228,11 @@ struct cluster_view {
   /// cluster's own authority counts only for a key that the view pins, because the authority's key
   /// lies on the disks of current and former nodes.
   bool accepts_key(const std::string& key_hash, bool is_from_cluster) const;
+  /// Returns true if one of a certificate's `names` was revoked after `issued_ms`. Spares the keys
+  /// of the current nodes, because a leaving node must hand over its replicas, and a replacement
+  /// has received its certificate before its join.
+  bool has_revoked_name(const std::vector<std::string>& names, const std::string& key_hash,
+                        std::int64_t issued_ms) const;
   std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
 
   friend bool operator==(const cluster_view&, const cluster_view&) = default;

@@ -1,6 +1,6 @@
 #include "runtime/cluster/join_token.hpp"
 
-#include "runtime/cluster/revoked_names.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/config/node_validator.hpp"
 #include "runtime/users/user_table.hpp"
 
@@ -18,7 +18,7 @@ constexpr std::size_t revoked_suffixes_max = 32;
 }  // namespace
 
 std::vector<std::string> revoked_suffixes_of(const cluster_view& view) {
-  const auto keys = revoked_hashes(view);
+  const auto& keys = view.revoked_keys;
   std::vector<std::string> suffixes;
   for (const auto& key : std::span{keys}.last(std::min(keys.size(), revoked_suffixes_max)))
     if (key.size() >= revoked_suffix_digits)

@@ -95,6 +95,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .revoked_keys = read_names(from.getRevokedKeys()),
                     .authority_id = from.getAuthorityId(),
                     .are_moves_paused = from.getAreMovesPaused()};
+  for (const auto each : from.getRevokedNames())
+    view.revoked_names[each.getName()] = each.getUntilMillis();
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
@@ -237,6 +239,11 @@ std::string encode_view(const cluster_view& view) {
   to.setRebuildAfterMillis(view.rebuild_after_ms);
   write_text(view.users, to.initUsers());
   write_names(view.revoked_keys, to.initRevokedKeys(list_size(view.revoked_keys)));
+  auto revoked = to.initRevokedNames(static_cast<unsigned>(view.revoked_names.size()));
+  for (unsigned position = 0; const auto& [name, until_ms] : view.revoked_names) {
+    revoked[position].setName(name);
+    revoked[position++].setUntilMillis(until_ms);
+  }
   to.setAuthorityId(view.authority_id);
   to.setAreMovesPaused(view.are_moves_paused);
   kj::VectorOutputStream out;

@@ -108,10 +108,17 @@ class record_store {
     return siblings_.absent_keys().revision(key, applied_);
   }
   std::uint64_t size() const { return siblings_.size(); }
-  /// Returns the total size of the keys and of all versions.
-  std::uint64_t bytes() const { return siblings_.bytes(); }
-  /// Returns how many origins have written since the last complete snapshot.
-  std::size_t new_origin_count() const { return siblings_.new_writer_count(); }
+  /// What the store holds, and what a snapshot or causal stability would let it drop.
+  struct usage_figures {
+    std::uint64_t bytes = 0;  ///< The total size of the keys and of all versions.
+    std::size_t new_origins =
+        0;  ///< The origins that have written since the last complete snapshot.
+    std::size_t resets =
+        0;  ///< The counter resets that are retained for replicas that may lack them.
+  };
+  usage_figures usage() const {
+    return {siblings_.bytes(), siblings_.new_writer_count(), reset_log_.size()};
+  }
   /// Scans like state::scan(), and calls visit(key, get(key)) for each record.
   template <class F>
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget, F&& visit) const {
@@ -146,8 +153,6 @@ class record_store {
   /// causally stable: this replica must have applied every entry that a replica wrote before
   /// applying the vector's entries. Counter compaction and expiry rely on this condition.
   void set_stable_vector(const version_vector& stable_vector);
-  /// Returns how many counter resets are retained for replicas that may not have applied them.
-  std::size_t reset_log_size() const { return reset_log_.size(); }
   /// Hands over cleared records for destruction on another thread. See state::release_cleared().
   std::shared_ptr<const void> release_cleared() { return siblings_.release_cleared(); }
 

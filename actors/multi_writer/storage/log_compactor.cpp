@@ -20,7 +20,7 @@ bool log_compactor::is_disk_tight() const {
 
 /// The segment in which a snapshot begins is not freed.
 bool log_compactor::would_free_space() const {
-  const auto size = store_.records().bytes() + snapshot_.bytes;
+  const auto size = store_.records().usage().bytes + snapshot_.bytes;
   return is_disk_tight() && size + size / 32 + limits_.log.segment_bytes <
                                 store_.log().changes().sealed_bytes() + data_at_snapshot_;
 }
@@ -31,10 +31,11 @@ bool log_compactor::has_work() {
   if (is_disk_tight()) compact();
   const auto growth = store_.log().appended_bytes() - appended_at_snapshot_;
   const bool is_due = !store_.log().is_full() &&
-                      (store_.records().new_origin_count() >= new_origins_max ||
+                      (store_.records().usage().new_origins >= new_origins_max ||
                        growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
                        would_free_space());
-  if (is_due && space_) reserved_space_ = space_->reserve_for_snapshot(store_.records().bytes());
+  if (is_due && space_)
+    reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes);
   return is_due && (!space_ || reserved_space_);
 }
 
@@ -59,7 +60,7 @@ std::size_t log_compactor::append_chunk() {
   log.append(std::move(chunk));
   if (snapshot_.next_slot != 0) return bytes;
   snapshot_.last = log.last_index();
-  data_at_snapshot_ = store_.records().bytes();
+  data_at_snapshot_ = store_.records().usage().bytes;
   reserved_space_.reset();
   return bytes;
 }
@@ -81,7 +82,7 @@ void log_compactor::snapshot_if_fits() {
   snapshot_ = {0, log.next_index(), {}, bytes};
   for (auto& each : chunks) log.append(std::move(each));
   snapshot_.last = last_attempt_index_ = log.last_index();
-  data_at_snapshot_ = store_.records().bytes();
+  data_at_snapshot_ = store_.records().usage().bytes;
   reserved_space_.reset();
 }
 

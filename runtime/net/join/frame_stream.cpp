@@ -1,6 +1,6 @@
 #include "runtime/net/join/frame_stream.hpp"
 
-#include "runtime/cluster/revoked_names.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/posix/posix_error.hpp"
 
 #include <algorithm>
@@ -121,7 +121,7 @@ bool is_cancelled(int cancel, std::chrono::milliseconds timeout) {
 
 bool is_accepted_by(const cluster_view& view, const tls_channel& tls) {
   return view.accepts_key(tls.peer_key_hash(), has_pinned_key(tls.peer_names())) &&
-         !has_revoked_name(view, tls.peer_names(), tls.peer_key_hash(), tls.peer_issued_ms());
+         !view.has_revoked_name(tls.peer_names(), tls.peer_key_hash(), tls.peer_issued_ms());
 }
 
 bool is_node_of_cluster(const tls_channel& tls, const std::string& cluster) {

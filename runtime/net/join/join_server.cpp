@@ -4,7 +4,6 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/node_settings.hpp"
-#include "runtime/cluster/revoked_names.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
@@ -94,7 +93,7 @@ status authenticate_join(const node_context& self, const cluster_view& view,
         "a certificate from the cluster's own authority admits no new node; join with a token "
         "from `nodes token`");
   if (!view.accepts_key(origin.key_hash, false) ||
-      has_revoked_name(view, origin.certificate_names, origin.key_hash, origin.issued_ms))
+      view.has_revoked_name(origin.certificate_names, origin.key_hash, origin.issued_ms))
     return refuse_join(revoked_key_text(name));
   // Any other name that the new node proposes could belong to any client of the same authority.
   const auto* known = view.find(node_id_of(name));

@@ -155,7 +155,7 @@ disk_image* disk_access::begin_operation() {
 }
 
 disk_space disk_access::space() const {
-  const auto total = image_ == nullptr ? 0 : image_->capacity();
+  const auto total = image_ == nullptr || image_->is_quota_ ? 0 : image_->capacity();
   return {total, total == 0 ? 0 : total - std::min(total, image_->used_bytes())};
 }
 

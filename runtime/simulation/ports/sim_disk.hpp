@@ -45,8 +45,11 @@ class disk_image {
   explicit disk_image(random_stream random) : random_(random), file_id_random_(random) {}
 
   /// Sets the disk size. Writes that would exceed `bytes` fail with errc::disk_full. 0 means
-  /// unlimited.
-  void capacity(std::uint64_t bytes) { capacity_ = bytes; }
+  /// unlimited. With `is_quota`, the node cannot see the size, and so keeps no reserve.
+  void capacity(std::uint64_t bytes, bool is_quota = false) {
+    capacity_ = bytes;
+    is_quota_ = is_quota;
+  }
   /// Makes each write fail with the given probability, from 0 to 1.
   void fail_writes(double probability = 1) { fail_writes_ = probability; }
   /// Makes each sync fail with the given probability, from 0 to 1.
@@ -127,6 +130,8 @@ class disk_image {
   status sync(stored_file& f);
 
  private:
+  friend class disk_access;
+
   /// Maps each path to a file. A null entry is a directory.
   using tree = std::map<std::string, file_ptr>;
   struct directory_change {
@@ -149,6 +154,7 @@ class disk_image {
   tree current_;
   std::vector<directory_change> pending_changes_;
   std::uint64_t capacity_ = 0;
+  bool is_quota_ = false;
   std::uint64_t used_bytes_ = 0;
   double fail_writes_ = 0;
   double fail_syncs_ = 0;

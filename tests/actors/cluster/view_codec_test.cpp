@@ -8,7 +8,8 @@ namespace {
 
 cluster_view view_with_every_field() {
   const auto a = node_id_of("a"), b = node_id_of("b"), c = node_id_of("c");
-  const assignment moving{7, {c}, move_step::switching, {c}, a, {a}, {a, b}, 99, {{c, 6}}, true};
+  const assignment moving{
+      7, {c}, move_step::switching, {c}, a, {a}, {a, b}, 99, {{c, 6}}, true, true, 10, 11, 12};
   return {.version = first_view_version(2),
           .nodes = {{a,
                      "a",
@@ -24,7 +25,8 @@ cluster_view view_with_every_field() {
                      {"kv"},
                      true,
                      {"f"},
-                     {"c"}},
+                     {"c"},
+                     13},
                     {b, "b"},
                     {c, "c"}},
           .priorities = {{b, 0}},
@@ -35,7 +37,9 @@ cluster_view view_with_every_field() {
           .rebuild_after_ms = 8,
           .users = {"[user.ann]", 9},
           .revoked_keys = {"r"},
-          .authority_id = "i"};
+          .authority_id = "i",
+          .are_moves_paused = true,
+          .revoked_names = {{"d.node.x", 14}}};
 }
 
 TEST(ViewCodec, PreservesEveryField) {

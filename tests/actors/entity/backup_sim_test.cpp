@@ -3,6 +3,7 @@
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -470,6 +471,10 @@ TEST(BackupOfEntities, NoMessageIsDeliveredBeforeTheRestoreHasFinished) {
     return true;
   };
   ASSERT_EQ(target.restore(backup_during_messages(1)), "");
+  target.advance(2s);
+  for (const auto& name : target.nodes())
+    for (const auto& each : target.node(name).context()->entity_host->services())
+      EXPECT_EQ(each.index.status().blocked, "") << "the verdict would repeat this reason";
   expect_each_message_handled_once(target);
 }
 

@@ -48,7 +48,8 @@ TEST_P(OperatorVisibility, FullDisksAcceptDeletesAndRecoverSpace) {
   for (int i = 0; i < 100; ++i) ASSERT_EQ(set(i), "OK");
   for (const auto& node : cluster.nodes()) {
     auto& disk = cluster.node(node).disk();
-    disk.capacity(disk.used_bytes() + 20'000);  // Less than a new log segment needs.
+    // Less than a new log segment needs.
+    disk.capacity(disk.used_bytes() + 20'000, /*is_quota=*/true);
   }
   std::string rejection;
   for (int i = 0; i < 3000 && rejection.empty(); ++i)
@@ -74,8 +75,8 @@ TEST(FullDisk, SkipsSnapshotsThatFreeNoSpace) {
     for (int i = 0; i < 10'000 && !call.completed(); ++i) {
       for (const auto& node : cluster.nodes()) {
         auto& disk = cluster.node(node).disk();
-        disk.capacity(disk.used_bytes() +
-                      100'000);  // Enough for a snapshot, but not for a new log segment.
+        // Enough for a snapshot, but not for a new log segment.
+        disk.capacity(disk.used_bytes() + 100'000, /*is_quota=*/true);
       }
       cluster.advance(1ms);
     }

@@ -238,7 +238,7 @@ TEST(CounterConvergence, PartitionedReplicaCostsOneResetLogEntryPerCounter) {
     b.set(shared(i), std::to_string(i));
     b.erase(own);
     a.sync_from(b);
-    most = std::max({most, a.records.reset_log_size(), b.records.reset_log_size()});
+    most = std::max({most, a.records.usage().resets, b.records.usage().resets});
   }
   EXPECT_GE(most, 10u);
   EXPECT_LE(most, 20u);

@@ -57,7 +57,7 @@ class random_replicas {
     for (auto& each : replicas_) {
       ASSERT_TRUE(each.records.is_consistent());
       EXPECT_EQ(each.records.applied(), replicas_[0].records.applied());
-      EXPECT_EQ(each.records.reset_log_size(), 0u) << "all entries are stable";
+      EXPECT_EQ(each.records.usage().resets, 0u) << "all entries are stable";
       EXPECT_EQ(fingerprints_of(each), fingerprints_of(replicas_[0]));
       check(each);
     }

@@ -203,6 +203,31 @@ TEST(Recover, AddsTheSurvivorsAgainWhileTheMovesArePaused) {
   EXPECT_EQ(run.settle(), "");
 }
 
+TEST(Recover, KeepsTheOtherSurvivorsIfOneDiesBeforeItVotesAgain) {
+  auto options = five_voters();
+  options.nodes = 7;
+  operated_cluster run{options};
+  lose(run, {"b", "c", "d", "e"});
+  (void)run.console.start_recovery({"b", "c", "d", "e"});
+  ASSERT_TRUE(run.world.run_until([&] { return run.row().surviving_disk != 0; }, 10s));
+  const auto since = run.row().since(node_id_of("f"));
+  lose(run, {"g"});
+  run.operations.set_membership("g", node_membership::leaving);
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.row().since(node_id_of("f")), since) << "f has had to delete its replica";
+}
+
+TEST(Recover, ServesFromAJoiningReplicaThatHasCopiedNothing) {
+  auto options = options_for(replication_pattern::leaderless, 4, 4);
+  options.replicas = 1;
+  operated_cluster run{options};
+  run.operations.set_membership("d", node_membership::draining);
+  ASSERT_TRUE(run.world.run_until([&] { return run.row(3).is_moving(); }, 10s));
+  lose(run, {"d"});
+  EXPECT_THAT(run.console.recover({"d"}), HasSubstr("courier/3 continues"));
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 TEST(Recover, RaisesTheFencingTokenOfASingleton) {
   operated_cluster run{with_singleton(options_for(raft_pattern, 3, 1))};
   lose(run, {"a"});

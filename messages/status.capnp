@@ -30,7 +30,7 @@ struct NodeStatus {
   restartKeys @17 :List(Text) $Json.name("restart_keys");
   # The keys of the shared settings that have changed, and take effect when the node restarts.
   settingsOutdated @18 :Bool $Json.name("settings_outdated");  # True if there are such keys.
-  metadata @19 :ServiceStatus;  # The node's replica of the metadata group. Absent if there is none.
+  metadata @19 :ServiceStatus;  # With ?partitions=true: the node's replica of the metadata group.
   notices @20 :List(Notice);
 
   struct Notice {

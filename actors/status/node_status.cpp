@@ -76,14 +76,14 @@ void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
   }
 }
 
-void add_metadata_and_notices(message::NodeStatus::Builder out, const node_context& node,
-                              const node_snapshot& view) {
-  if (view.metadata) {
-    opened_frame opened{*view.metadata};
-    if (const auto replica = opened.body<message::ServiceStatus>();
-        replica.getRole() != message::Role::PROXY)
-      out.setMetadata(replica);
-  }
+void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
+  opened_frame opened{reported};
+  if (const auto replica = opened.body<message::ServiceStatus>();
+      replica.getRole() != message::Role::PROXY)
+    out.setMetadata(replica);
+}
+
+void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
   const auto notices = node.notices->all();
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
@@ -122,7 +122,8 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
     status.setSettingsOutdated(true);
   }
-  add_metadata_and_notices(status, node, view);
+  if (per_partition && view.metadata) add_metadata(status, *view.metadata);
+  add_notices_of(status, node);
   add_entity_status(node, status, per_partition);
   add_resource_status(node, status);
 }

@@ -353,7 +353,8 @@ TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
   EXPECT_TRUE(waits(view_from("a", "b", seconds{10})));
   EXPECT_FALSE(waits(view_from("d", "abc", seconds{10})));
   EXPECT_FALSE(waits(view_from("a", "d", seconds{10})));
-  EXPECT_EQ(metadata_problem(view_from("a", "d", seconds{10})), "the metadata group has no majority");
+  EXPECT_EQ(metadata_problem(view_from("a", "d", seconds{10})),
+            "the metadata group has no majority");
   auto late = view_from("a", "b", seconds{60});
   EXPECT_FALSE(waits(late)) << "the group elects no leader";
   for (const bool is_caught_up : {false, true}) {

@@ -37,6 +37,25 @@ capnp::Data::Reader as_capnp_data(std::string_view bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
 }
 
+/// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
+/// node of the view is unreachable then, so the verdict would have nothing to complain of.
+void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices) {
+  const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
+  for (const auto& [name, group] : view.placements) {
+    const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
+      const auto count = std::ranges::count_if(row.replicas, is_member);
+      return std::cmp_less(count, wanted) &&
+             (row.recoveries > 0 || count < std::ssize(row.replicas));
+    };
+    if (group.kind != group_kind::lease && !view.is_dropped(name) &&
+        std::ranges::any_of(group.partitions, is_short))
+      notices.push_back(
+          {name + " has partitions with fewer than " + std::to_string(group.replication_factor) +
+               " replicas",
+           "if too few nodes remain, add one with run --join; otherwise wait for the rebuild"});
+  }
+}
+
 class controller final : public node_actor {
  public:
   using node_actor::node_actor;
@@ -294,6 +313,7 @@ class controller final : public node_actor {
     for (std::size_t i = 0; i < std::min(stuck.size(), noticed_moves_max); ++i)
       notices.push_back(
           {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
+    add_missing_replicas(state_->view, notices);
     if (state_->view.are_moves_paused)
       notices.push_back(
           {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});

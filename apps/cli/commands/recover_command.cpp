@@ -75,7 +75,7 @@ status confirm_recovery() {
 void print_recovery_plan(const cluster_config& config, const metadata::recovery_plan& plan,
                          bool has_entities) {
   print_line("The cluster {} will continue {}.", config.name,
-             plan.order.lost.empty() ? "with all its nodes"
+             plan.order.lost.empty() ? "with the nodes that are running"
                                      : fmt::format("without {}", fmt::join(plan.order.lost, ", ")));
   for (const auto& each : plan.description) print_line("{}", each);
   print_line("Any other partition has a majority, and is not changed.");

@@ -101,7 +101,9 @@ result<joined_cluster> exchange_join(frame_stream& stream, const join_request& r
   const auto reply = stream.receive(frame_limits{}.bytes_max);
   if (!reply && reply.error().code == errc::unreachable)
     return failure{errc::unreachable,
-                   reply.error().text + "; pass the `address` of a running node to --join"};
+                   reply.error().text +
+                       "; pass the `address` of a running node to --join, and check with `status` "
+                       "that the metadata group has a leader"};
   auto joined = reply ? read_join_reply(*reply) : reply.error();
   if (!joined || stream.tls() == nullptr || is_node_of_cluster(*stream.tls(), joined->name))
     return joined;

@@ -199,7 +199,8 @@ void audit_join(const node_context& self, message::ClusterCommand::Join::Reader 
   const bool has_token = token != view.tokens.end();
   audit_record{self, has_token ? token->creator : "", origin.address,
                "join " + (is_valid_node_name(name) ? name : "?") +
-                   (has_token ? " token:" + token->id() : "")}
+                   (has_token ? " token:" + token->id() : "") +
+                   (join.getReplaces() ? " replace" : "")}
       .finish(outcome);
 }
 

@@ -25,6 +25,10 @@ TEST_P(ForcedRecovery, StopsAReturningMajorityAndGrowsBackToThreeNodes) {
               HasSubstr("ARE LOST, even if they were acknowledged"));
   EXPECT_EQ(run.increment("a", 2), counters);
   EXPECT_EQ(run.console.recover({"b", "c"}), "no group lacks a majority");
+  if (GetParam() != replication_pattern::leader_leader) {
+    EXPECT_EQ(run.await_status("degraded: courier has partitions with fewer than 3 replicas", 5s),
+              "");
+  }
 
   for (const auto* name : {"b", "c"}) run.node(name).start();
   run.world.run_for(5s);
@@ -241,7 +245,7 @@ TEST(Recover, RaisesTheFencingTokenOfASingleton) {
   run.node("a").start();
   run.world.run_for(1s);
   EXPECT_THAT(run.console.recover({"b", "c"}), HasSubstr("fence continues"));
-  ASSERT_EQ(run.await_healthy(), "");
+  run.world.run_for(30s);
   EXPECT_GT(run.singleton_epoch("a"), last);
 }
 

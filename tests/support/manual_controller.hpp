@@ -22,8 +22,15 @@ inline void bypass_controller(simulated_cluster& cluster,
   const auto bypass = [&cluster, stand_in](const std::string& name) {
     const auto context = cluster.node(name).context();
     if (!context) return;
-    context->registry->remove(view_agent_key(), context->registry->find(view_agent_key()));
-    if (stand_in) context->registry->add(view_agent_key(), stand_in(name));
+    const auto registry = context->registry;
+    const auto current = registry->find(view_agent_key());
+    const auto wanted = stand_in ? stand_in(name) : caf::actor{};
+    if (current == wanted) return;
+    registry->remove(view_agent_key(), current);
+    if (!wanted) return;
+    registry->add(view_agent_key(), wanted);
+    // The stand-in holds the node's context, so an entry that outlived it would close a cycle.
+    wanted->attach_functor([registry, wanted] { registry->remove(view_agent_key(), wanted); });
   };
   for (const auto& name : cluster.nodes()) bypass(name);
   cluster.world().set_step_hook(bypass);

@@ -786,8 +786,9 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
         listeners_.push_back(io_.lowLevelProvider->wrapListenSocketFd(
             each.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP));
 
-    // Poll the sockets and the timers even if one fast client always has more input.
-    io_.waitScope.setBusyPollInterval(1024);
+    // Poll the sockets and the timers even if one fast client always has more input. A new
+    // connection needs several polls, and an event of an upload decrypts and copies kilobytes.
+    io_.waitScope.setBusyPollInterval(32);
   }
 
   /// Serves until the server stops, and then finishes the responses in progress.

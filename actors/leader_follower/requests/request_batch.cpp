@@ -19,8 +19,21 @@ namespace {
 
 constexpr std::uint64_t sessions_per_batch_max = 0xffff;
 constexpr const char* backlog_full_text =
-    "the writes that wait for their commit have reached their limit, a sixteenth of memory_max: "
+    "the writes that wait for their commit have reached their limit, which follows memory_max: "
     "send fewer large writes at a time";
+
+/// Returns true if a write of `bytes` needs the reserve of a backlog that holds
+/// `backlog_bytes_max`. Every write waits for the commit of all earlier ones, so large writes may
+/// fill only a quarter of the backlog. Small writes are bounded for the sake of memory alone, and
+/// may fill all of it.
+bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
+                           std::size_t backlog_bytes_max) {
+  constexpr std::size_t small_write_bytes_max = 64u << 10;
+  constexpr std::size_t large_share_bytes_min = 4u << 20;
+  const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
+  return limits.is_overloaded() || (bytes > small_write_bytes_max &&
+                                    limits.available_bytes + large_share <= backlog_bytes_max);
+}
 
 /// Returns a hash of the request's type and body. See idempotent_outcome::fingerprint.
 std::uint64_t fingerprint_of(message::Request::Reader request) try {
@@ -253,7 +266,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
-  if (limits.is_overloaded() && !use_backlog_reserve(request.getUser(), total_bytes, next_index))
+  if (needs_backlog_reserve(total_bytes, limits, group_.limits.uncommitted_bytes) &&
+      !use_backlog_reserve(request.getUser(), total_bytes, next_index))
     return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
   if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);

@@ -86,6 +86,26 @@ TEST_F(LargeBatches, LeaveRoomForReadsAndForTheWritesOfOtherUsers) {
   EXPECT_EQ(text(write(session, 24, 102, 1, full)), "done 102") << "a commit frees the reserve";
 }
 
+TEST_F(LargeBatches, LetLargeWritesFillOnlyAQuarterOfTheBacklog) {
+  const auto session = open();
+  flush_batch(true);
+  replica_group.limits.uncommitted_bytes = 16u << 20;
+  std::uint64_t sequence = 0;
+  const auto write_bytes = [&](std::size_t bytes, std::size_t backlog_bytes) {
+    const auto fill = [key = std::string(bytes, 'k')](test::Write::Builder request) {
+      request.setKey(key);
+      request.setValue(1);
+    };
+    const batch_limits limits{.available_bytes = (16u << 20) - backlog_bytes};
+    return outcomes(submit<test::Write>(session, ++sequence, 1, fill, limits)).at(0);
+  };
+  EXPECT_EQ(write_bytes(2u << 20, (4u << 20) - 1), message::Outcome::DONE);
+  EXPECT_EQ(write_bytes(2u << 20, 4u << 20), message::Outcome::REJECTED);
+  EXPECT_EQ(write_bytes(100u << 10, 4u << 20), message::Outcome::DONE) << "fits into the reserve";
+  for (int i = 0; i < 100; ++i)  // More than the reserve holds.
+    ASSERT_EQ(write_bytes(30u << 10, 15u << 20), message::Outcome::DONE);
+}
+
 TEST_F(LargeBatches, HoldTheReadsOfALaterSliceUntilTheEarlierWritesCommit) {
   const auto session = open();
   flush_batch(true);

@@ -8,9 +8,17 @@ namespace {
 
 /// The input that may wait behind a client's own commands before reading stops.
 constexpr std::size_t input_pause_bytes = 256u << 10;
+/// The bytes in flight for each partition at which large input waits. This is less than a leader
+/// accepts of large writes, so the clients of one node wait instead of being rejected.
+constexpr std::size_t large_input_window_bytes = 2u << 20;
 constexpr std::chrono::milliseconds throttle_poll_interval{2};
 /// Counts from the start of the frontend.
 constexpr std::chrono::milliseconds loading_grace_period{1000};
+
+bool has_large_input(const redis_client& client) {
+  return client.protocol.input_bytes() > request_batcher::batch_bytes_target &&
+         !client.protocol.closing();
+}
 
 }  // namespace
 
@@ -25,7 +33,7 @@ backpressure::backpressure(broker_context& context, client_table& clients,
       partitions_(partitions) {}
 
 bool backpressure::admit(redis_client& client, bool draining) {
-  if ((!draining && poll_loading()) ||
+  if ((!draining && poll_loading()) || waits_for_window(client) ||
       batcher_.in_flight() + batcher_.unsubmitted() > options_.in_flight_max) {
     throttle(client);
     return false;
@@ -66,9 +74,16 @@ bool backpressure::poll_loading() {
   return waiting_for_load_;
 }
 
+/// Returns true if the client has large input, and enough bytes are in flight already. More would
+/// only lengthen the queues in the links and in the log, where small commands must wait as well.
+bool backpressure::waits_for_window(const redis_client& client) const {
+  return batcher_.bytes_in_flight() >= large_input_window_bytes * partitions_ &&
+         has_large_input(client);
+}
+
 bool backpressure::may_read(const redis_client& client) const {
   if (client.protocol.closing()) return true;  // The input is discarded.
-  if (waiting_for_load_) return false;
+  if (waiting_for_load_ || waits_for_window(client)) return false;
   const auto in_flight_max = client.throttled ? options_.in_flight_max / 2 : options_.in_flight_max;
   if (batcher_.in_flight() > in_flight_max) return false;
   // Many clients write a whole pipeline before they read a reply. To stop reading from such a
@@ -108,9 +123,18 @@ void backpressure::schedule_poll() {
   if (std::exchange(poll_scheduled_, true)) return;
   context_.after(throttle_poll_interval, [this] {
     poll_scheduled_ = false;
-    std::erase_if(throttled_, [this](client_id id) {
+    // Large input resumes one client at a time. If all clients completed their commands together,
+    // these would wait in the node's buffers instead of the sockets, and get clients evicted.
+    bool has_resumed_large = false;
+    std::erase_if(throttled_, [&](client_id id) {
       auto* client = clients_.find(id);
-      return client == nullptr || try_unthrottle(*client);
+      if (client == nullptr) return true;
+      const bool is_large =
+          has_large_input(*client) && !client->protocol.busy() && !client->output_congested();
+      if (is_large && has_resumed_large) return false;
+      const bool is_resumed = try_unthrottle(*client);
+      has_resumed_large = has_resumed_large || (is_large && is_resumed);
+      return is_resumed;
     });
     if (!throttled_.empty()) schedule_poll();
   });

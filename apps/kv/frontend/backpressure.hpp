@@ -1,9 +1,9 @@
 #pragma once
 /// Backpressure for Redis clients: decides when the frontend stops reading from a client.
 ///
-/// A client is throttled while the node loads its data, while too many requests are in flight, or
-/// while too much of the client's input is waiting. Every 2 ms, the class checks whether the
-/// throttled clients may continue. The class also tracks the memory that all clients hold.
+/// A client is throttled while the node loads its data, while too many requests or bytes are in
+/// flight, or while too much of the client's input is waiting. Every 2 ms, the class checks whether
+/// the throttled clients may continue. The class also tracks the memory that all clients hold.
 
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
@@ -47,6 +47,7 @@ class backpressure {
 
  private:
   bool poll_loading();
+  bool waits_for_window(const redis_client& client) const;
   bool may_read(const redis_client& client) const;
   bool is_memory_scarce() const { return server_.buffer_bytes > options_.buffer_bytes_max / 2; }
   void throttle(redis_client& client);

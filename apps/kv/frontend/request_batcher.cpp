@@ -184,7 +184,8 @@ void request_batcher::flush() {
       [&](std::size_t i) { return std::move(open_.routes[i]); }, open_.words + 32, open_.options,
       open_.series);
   submitting_ = false;
-  submitted_.push_back({first, std::move(open_.origins), count});
+  submitted_.push_back({first, std::move(open_.origins), count, open_.words * sizeof(capnp::word)});
+  bytes_in_flight_ += submitted_.back().bytes;
   open_.clear();
   for (const auto& [sequence, outcome] : std::exchange(postponed_, {}))
     on_outcome_(sequence, outcome);
@@ -207,7 +208,7 @@ std::optional<request_origin> request_batcher::resolve(understudy::request_seque
   const auto position = static_cast<std::size_t>(sequence.value - batch->first.value);
   if (position >= batch->origins.size()) return std::nullopt;
   const auto origin = batch->origins[position];
-  --batch->unresolved;
+  if (--batch->unresolved == 0) bytes_in_flight_ -= batch->bytes;
   while (!submitted_.empty() && submitted_.front().unresolved == 0) submitted_.pop_front();
   return origin;
 }

@@ -77,6 +77,8 @@ class request_batcher {
   std::size_t unsubmitted() const { return open_.origins.size(); }
   /// Returns the number of submitted requests that have no outcome yet.
   std::size_t in_flight() const { return service_->pending_count(); }
+  /// Returns the approximate size of the submitted batches that still lack an outcome.
+  std::size_t bytes_in_flight() const { return bytes_in_flight_; }
 
  private:
   struct open_batch {
@@ -106,6 +108,7 @@ class request_batcher {
     understudy::request_sequence first;
     std::vector<request_origin> origins;
     std::size_t unresolved;
+    std::size_t bytes;
   };
 
   void adopt_options(understudy::submit_options options);
@@ -119,6 +122,7 @@ class request_batcher {
   open_batch open_;
   /// The batches in flight, sorted by the sequence number of their first request.
   std::deque<submitted_batch> submitted_;
+  std::size_t bytes_in_flight_ = 0;
   bool submitting_ = false;
   std::vector<std::pair<understudy::request_sequence, understudy::outcome>> postponed_;
 };

@@ -1,3 +1,3 @@
-foreach(folder cli auction balance counter guard kv lab tags throttle)
+foreach(folder cli auction balance chat counter guard kv lab orders tags throttle)
   add_subdirectory(${folder})
 endforeach()

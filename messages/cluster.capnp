@@ -38,6 +38,7 @@ struct ClusterView {
   authorityId @10 :Text;
   areMovesPaused @11 :Bool;
   revokedNames @12 :List(RevokedName);
+  schemas @13 :Data;
 
   struct RevokedName {
     name @0 :Text;
@@ -149,6 +150,12 @@ struct ClusterCommand {
     resumeMoves @13 :Void;
     cancelMoves @14 :Void;   # Also pauses, because the planner would start the same moves again.
     recover @15 :Recovery;
+    addSchemas @16 :AddSchemas;
+  }
+
+  struct AddSchemas {
+    catalog @0 :Data;        # The sender's program, as encoded by encode_catalog().
+    acceptedChange @1 :Text; # The value of `run --accept-schema-change`, or empty.
   }
 
   struct Recovery {

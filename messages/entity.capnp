@@ -13,11 +13,20 @@ struct EntityAddress {
   key @2 :Data;              # Empty for an effect.
 }
 
+struct Caller {
+  user @0 :Text;             # The authenticated user. Empty for an anonymous client or an actor.
+  name @1 :Text;             # The end user for whom `user` acts, or else the same as `user`.
+  groups @2 :List(Text);
+}
+
 struct StoredMessage {
-  # A message in an outbox, a timer, a pending effect or a dead letter.
+  # A message in an outbox, a timer, a pending effect, an open request, a kept reply, a job or a
+  # dead letter.
   number @0 :UInt64;         # The position in the channel, from 1. 0 for a timer.
   createdMillis @1 :Int64;   # The sender's time. Never decreases within a channel.
-  dueMillis @2 :Int64;       # For a timer: the earliest time at which the timer may fire.
+  dueMillis @2 :Int64;
+  # The earliest time at which a timer fires or a job runs. The expiry of a kept reply. The deadline
+  # of an effect, or 0.
   offset @3 :UInt64;         # The total size in bytes of the channel's earlier messages.
   sender @4 :EntityAddress;
   receiver @5 :EntityAddress;
@@ -30,10 +39,89 @@ struct StoredMessage {
     rejection @11 :Text;     # The original message was rejected for this reason.
   }
   replyType @12 :UInt64;     # The Cap'n Proto type id of answer.reply.
-  failure @13 :Text;         # For a dead letter: why the message failed.
+  failure @13 :Text;         # Why a dead letter, or the last attempt of an effect, has failed.
   failedMillis @14 :Int64;
   effectId @15 :Text;        # For an effect: the id that every attempt receives.
   hasInternalError @16 :Bool;  # For answer.rejection: true if the handler has a bug.
+  name @17 :Text;            # The name that the sender gave. For an open request, see `request`.
+  step @18 :UInt64;          # The Flow.Step.number of the sender's step, or 0.
+  isUndo @19 :Bool;          # True if the compensation of that step has sent the message.
+  isAbandoned @20 :Bool;     # For answer.rejection: true if the effect may have acted.
+  attempts @21 :UInt32;      # For an effect: the number of failed attempts.
+  attemptsMax @22 :UInt32;   # For an effect: the limit of `attempts`, or 0.
+  request @23 :OpenRequest;  # Set for an open request and a kept reply.
+  job @24 :Job;              # Set for a job.
+  undoEffectId @25 :Text;    # For the answer of an effect with `isUndo`: the effect's id.
+}
+
+struct OpenRequest {
+  id @0 :Text;
+  caller @1 :Caller;         # Set if a client has sent the request, and may fetch the reply.
+  fingerprint @2 :UInt64;    # A hash of the request, if the client gave an idempotency key.
+}
+
+struct Job {
+  # Background work of the framework, which runs in steps like a periodic timer. See jobs.hpp.
+  enum Kind {
+    sweepTable @0;           # Erases the rows of a table that no entity refers to any more.
+    fanOut @1;               # Sends the message once for each row of a table.
+    broadcast @2;            # Sends the message to each entity of the receiver's type.
+    endEffect @3;            # Abandons an effect at its deadline.
+    parkEffects @4;          # Applies the park rules to the pending effects.
+  }
+  kind @0 :Kind;
+  table @1 :UInt64;          # The id of the table.
+  slot @2 :UInt32;           # For a broadcast: the hash slot of `after`.
+  after @3 :Data;            # The last key that the job has visited.
+  sent @4 :UInt64;           # The number of messages so far.
+  ratePerSecond @5 :Float64; # For a broadcast: the limit in this partition.
+  isFinished @6 :Bool;       # A finished broadcast stays for a day, so that a retry repeats nothing.
+}
+
+struct EntitySummary {
+  # What the framework stores about one entity. Absent if all fields are empty.
+  openRequests @0 :UInt32;
+  tables @1 :List(Table);
+  flow @2 :Flow;
+
+  struct Table {
+    name @0 :Text;
+    id @1 :UInt64;           # Unique in the partition. A table that is cleared gets a new id.
+    size @2 :UInt64;
+  }
+}
+
+struct Flow {
+  # The progress of an entity's named steps.
+  enum Phase { none @0; running @1; undoing @2; succeeded @3; failed @4; }
+  phase @0 :Phase;
+  reason @1 :Text;           # Why a step has failed.
+  failedStep @2 :Text;
+  steps @3 :List(Step);      # The steps that have started, in order.
+
+  struct Step {
+    enum Status { running @0; done @1; failed @2; undoing @3; undone @4; }
+    name @0 :Text;
+    status @1 :Status;
+    number @2 :UInt64;       # Marks the step's messages and timers. Changes when the undo starts.
+    awaited @3 :UInt32;      # The number of answers that have not arrived yet.
+    isWaiting @4 :Bool;      # True after wait().
+    hasSent @5 :Bool;
+    mayHaveActed @6 :Bool;   # True once an answer was done or abandoned.
+  }
+}
+
+struct ParkRule {
+  # Selects the messages, answers, timers and effects that an operator has parked.
+  service @0 :Text;          # The receiver's service.
+  receiver @1 :Text;         # The name of the entity type or of the effect.
+  type @2 :UInt64;           # The Cap'n Proto type id of the message, or 0 for all types.
+  key @3 :Data;              # The receiver's key, or for an effect the sender's. Empty for all keys.
+  discards @4 :Bool;         # If true, the work leaves no dead letter.
+}
+
+struct ParkRules {
+  rules @0 :List(ParkRule);
 }
 
 struct DeliveryPause {
@@ -59,6 +147,19 @@ struct Invoke {
   key @1 :Data;
   type @2 :UInt64;
   body @3 :AnyPointer;
+  caller @4 :Caller;
+  acceptsLateReply @5 :Bool; # If true, the reply is a LateReply. Needed if the handler has a responder.
+  idempotencyKey @6 :UInt64; # With acceptsLateReply: determines the id of the open request, unless 0.
+  resume @7 :Text;           # If set, runs no handler, and reads the LateReply of the request with this id.
+}
+
+struct LateReply {
+  id @0 :Text;
+  union {
+    missing @1 :Void;        # This caller has no such request, or its reply has expired.
+    open @2 :Void;
+    reply @3 :Data;          # A Cap'n Proto stream message.
+  }
 }
 
 struct OutboxRequest {
@@ -77,7 +178,7 @@ struct OutboxRequest {
       source @5 :Text;
       messages @6 :List(Data);
     }
-    fireTimers @7 :List(Data);
+    fireTimers @7 :List(Data);  # Also runs jobs and expires kept replies; see scheduled_name().
     fetchEffects @8 :List(Data);
     finishEffect :group {
       key @9 :Data;
@@ -95,6 +196,11 @@ struct OutboxRequest {
       millis @19 :UInt32;    # The time after which the pause ends without resumeDelivery.
     }
     resumeDelivery @20 :UInt64;  # Ends the pause of the backup with this id.
+    failEffect :group {      # Records a failed attempt, and abandons the effect at its limit.
+      key @22 :Data;
+      attempt @23 :UInt32;   # Counts from 1.
+      failure @24 :Text;
+    }
   }
 }
 
@@ -132,6 +238,7 @@ struct ActorReply {
     rejection @1 :Text;      # The actor's handler rejected the request.
     undelivered @2 :Text;    # The request did not reach a handler.
     internalError @3 :Text;  # The handler threw another exception, and may have had an effect.
+    forbidden @4 :Text;      # Like `rejection`, but the handler threw `forbidden`.
   }
 }
 

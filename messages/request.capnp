@@ -142,6 +142,7 @@ enum Reason {
   outOfMemory @13;           # The request would add data, and a node has reached its memory limit.
   unknownField @14;          # The request sets a field that the executing node's schema lacks.
   internalError @15;         # The handler has a bug: it threw an exception other than `rejected`.
+  forbidden @16;             # Like `failed`, but the handler has thrown `forbidden`.
 }
 
 struct ReplyBatch {

@@ -32,6 +32,8 @@ struct NodeStatus {
   settingsOutdated @18 :Bool $Json.name("settings_outdated");  # True if there are such keys.
   metadata @19 :ServiceStatus;  # With ?partitions=true: the node's replica of the metadata group.
   notices @20 :List(Notice);
+  receiversDigest @21 :Text $Json.name("receivers_digest");
+  # Equal on the nodes whose programs have the same entity types, effects and handlers.
 
   struct Notice {
     # A condition that only this node knows of, such as a stuck move on the controller.
@@ -59,6 +61,10 @@ struct NodeStatus {
     partition @7 :UInt32;      # Only within `perPartition`.
     perPartition @8 :List(Outbox) $Json.name("per_partition");
     # The partitions that have any work, if requested with ?partitions=true.
+    types @9 :List(PendingType);  # Up to 16: unknown types first, then the largest backlogs.
+    unknownEntityTypes @10 :List(Text) $Json.name("unknown_entity_types");
+    # The types of stored entities that this node's program lacks.
+    parkRules @11 :List(StandingRule) $Json.name("park_rules");  # Up to 16.
   }
 
   struct Certificate {
@@ -83,6 +89,27 @@ struct NodeStatus {
     dialError @5 :Text $Json.name("dial_error");
     # The address and the error of the last failed connection attempt. Absent while connected.
   }
+}
+
+struct PendingType {
+  # The pending work of one kind, receiver and message type.
+  kind @0 :Text;             # message | answer | timer | effect | request
+  service @1 :Text;          # The receiver's service.
+  receiver @2 :Text;
+  type @3 :Text;             # The name, or @0x and the type id if the program lacks the type.
+  count @4 :UInt64;
+  oldestMillis @5 :UInt64 $Json.name("oldest_ms");  # The time since the oldest was created.
+  unknown @6 :Bool;          # True if the program has no handler, and no rule parks the work.
+}
+
+struct StandingRule {
+  # A rule of `pending park`.
+  service @0 :Text;
+  receiver @1 :Text;
+  type @2 :Text;             # Empty for all types.
+  key @3 :Text;              # Empty for all keys.
+  discards @4 :Bool;
+  partial @5 :Bool;          # True if only some partitions have the rule. Not set in the status.
 }
 
 struct Backend {

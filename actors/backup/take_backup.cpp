@@ -20,7 +20,8 @@ std::string without_transient_records(std::string_view encoded) {
   std::string kept;
   const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
     const auto hidden = entities::hidden_key::parse(key);
-    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier))
+    if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier &&
+                    hidden->section != section::log))
       encode_record(key, value, kept);
   });
   return is_valid ? kept : std::string{encoded};

@@ -1,9 +1,10 @@
 #include "actors/client/actor_transport.hpp"
 
 #include "actors/client/gateway_client.hpp"
-#include "actors/client/subscription.hpp"
+#include "actors/client/late_reply.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/invocation.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <stdexcept>
 
@@ -21,10 +22,17 @@ class actor_subscription final : public subscription {
                      std::weak_ptr<const bool> lifetime)
       : host_(std::move(host)), watch_(std::move(watch)), lifetime_(std::move(lifetime)) {}
 
+  /// The watch of a state shows the last known state while it is stale.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (!value->is_stale && !watch_->read.body) last_state_ = value;
     post(caf::actor_cast<caf::actor>(host_),
-         task{[watch = watch_, value] { watch->deliver(value->bytes, value->is_stale); }});
+         task{[watch = watch_, shown = last_state_ ? last_state_ : value,
+               is_stale = value->is_stale] { watch->deliver(shown->bytes, is_stale); }});
     return true;
+  }
+  void end(const call_outcome& rejection) override {
+    post(caf::actor_cast<caf::actor>(host_),
+         task{[watch = watch_, rejection] { watch->end(rejection); }});
   }
   bool is_closed() const override { return watch_->is_cancelled || lifetime_.expired(); }
 
@@ -32,6 +40,7 @@ class actor_subscription final : public subscription {
   caf::actor_addr host_;
   std::shared_ptr<detail::watch_state> watch_;
   std::weak_ptr<const bool> lifetime_;
+  std::shared_ptr<const watched_value> last_state_;
 };
 
 /// Returns the receiver of `to`. Throws `rejected` if the class is unknown or the key is invalid.
@@ -56,12 +65,59 @@ void check_service_name(const node_context& node, const std::string& name) {
     throw rejected{detail::singleton_address_error(name, found->class_id)};
 }
 
+/// Removes the end user from `options`, and returns that user. Requests with different options
+/// cannot share a batch, so the caller travels in the Invoke, and separates the idempotency keys.
+/// Throws `rejected` if the end user is invalid.
+principal take_caller(submit_options& options) {
+  if (!options.on_behalf_of) return {};
+  auto caller = *std::exchange(options.on_behalf_of, std::nullopt);
+  if (const auto problem = validate_principal(caller); !problem.empty()) throw rejected{problem};
+  if (auto& key = options.idempotency_key; key != 0)
+    key = idempotency_key_of({}, caller.name, std::to_string(key));
+  return caller;
+}
+
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.
 template <class Message>
 void post_when_running(node_actor& host, actor_key receiver, Message msg) {
   if (const auto found = host.node().registry->find(receiver)) return post(found, std::move(msg));
   host.after(std::chrono::milliseconds{10},
              [&host, receiver, msg] { post_when_running(host, receiver, msg); });
+}
+
+std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
+                                                 const detail::receiver_info& entity,
+                                                 const principal& caller) {
+  entities::invoke_parts parts{.entity = entity.name, .key = request.to.key, .caller = &caller};
+  if (request.body) {
+    parts.type = request.type.getProto().getId();
+    parts.body = request.body->getRoot<capnp::AnyPointer>().asReader();
+  }
+  return make_invoke(parts);
+}
+
+/// Makes `call`, for a handler with a responder, wait for the reply until the request timeout.
+void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
+                      const std::string& resumed) {
+  const late_reply late{host.node(), service, call, resumed};
+  call.callback = [&host, late, callback = std::move(call.callback),
+                   deadline = host.now() + host.node().timing.request_timeout](call_outcome first) {
+    const auto result = late.unwrap(std::move(first));
+    if (result.kind != outcome_kind::accepted) return callback(result);
+    // The timer ends the wait even if the hub or the gateway has stopped.
+    const auto has_ended = std::make_shared<bool>(false);
+    const auto finish = [callback, has_ended](call_outcome last) {
+      if (!std::exchange(*has_ended, true)) callback(std::move(last));
+    };
+    host.after(std::max<duration>(deadline - host.now(), {}), [finish, result] { finish(result); });
+    const auto on_end = [finish, waiter = host.address()](const call_outcome& last) {
+      post(caf::actor_cast<caf::actor>(waiter), task{[finish, last] { finish(last); }});
+    };
+    post_when_running(host, watch_hub_key(),
+                      late.wait(result.id, on_end, [clock = host.node().ports.clock, deadline] {
+                        return clock->now() >= deadline;
+                      }));
+  };
 }
 
 }  // namespace
@@ -87,6 +143,11 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 void actor_transport::route(detail::call_request request,
                             std::function<void(call_outcome)> callback) {
   const auto type = request.body ? request.type.getProto().getId() : 0;
+  if (request.options.on_behalf_of &&
+      (request.to.receiver_class == nullptr ||
+       locate_receiver(host_.node(), request.to).service == nullptr))
+    throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
+  const auto caller = take_caller(request.options);
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
     return gateways_->submit(request.to.key,
@@ -99,22 +160,23 @@ void actor_transport::route(detail::call_request request,
     return post_when_running(host_, actor_proxy_key(),
                              call_actor{request.to.key, to.info->name, type, request.body,
                                         deliver_in(host_, std::move(callback))});
-  if (const auto* handler = to.info->find(type); handler != nullptr && handler->is_read_only)
-    request.options.read_only = true;
-  const auto body = request.body ? request.body->getRoot<capnp::AnyPointer>().asReader()
-                                 : capnp::AnyPointer::Reader{};
-  gateways_->submit(to.service->name(),
-                    {capnp::typeId<message::Invoke>(),
-                     entities::make_invoke(to.info->name, request.to.key, type, body),
-                     std::move(callback), request.options, entity_call_type(to.info->name, type)});
+  const auto* handler = to.info->find(type);
+  if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
+  execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
+                       std::move(callback), request.options, entity_call_type(to.info->name, type)};
+  if (request.resume) detail::check_request_id(*request.resume);
+  if (request.resume || (handler != nullptr && handler->has_responder))
+    await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
+  gateways_->submit(to.service->name(), std::move(call));
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) try {
-  const auto of = locate_receiver(host_.node(), watch->of);
-  post_when_running(host_, watch_hub_key(),
-                    understudy::start_watch{
-                        of.service->name(), of.info->name, watch->of.key,
-                        std::make_shared<actor_subscription>(host_.address(), watch, lifetime_)});
+  const auto of = locate_receiver(host_.node(), watch->read.to);
+  post_when_running(
+      host_, watch_hub_key(),
+      understudy::start_watch{
+          of.service->name(), invoke_of(watch->read, *of.info, take_caller(watch->read.options)),
+          std::make_shared<actor_subscription>(host_.address(), watch, lifetime_)});
 } catch (const rejected& e) {
   throw std::invalid_argument{e.what()};
 }

@@ -1,9 +1,12 @@
 #pragma once
-/// The interface of a node's watch hub (actors/entity/watch_hub.hpp), which notifies watchers of
-/// the committed state of entities. Any thread may post `start_watch` and `resume_watch` to the
-/// hub.
+/// The interface of a node's watch hub (actors/entity/watch_hub.hpp), which repeats reads of the
+/// committed state of entities. Any thread may post `start_watch` and `resume_watch` to the hub.
 
 #include "messages/ids.hpp"
+#include "runtime/service/outcome.hpp"
+
+#include <capnp/message.h>
+#include <capnp/schema.h>
 
 #include <functional>
 #include <memory>
@@ -12,41 +15,47 @@
 
 namespace understudy {
 
-/// One state of a watched entity. All watchers of the entity receive the same object.
+/// One result of a watched read. All watchers of the read receive the same object.
 struct watched_value {
-  std::string bytes;  ///< The serialized state. Empty if the entity does not exist.
-  bool is_stale =
-      false;  ///< True if the node has lost contact, and `bytes` is the last known state.
-  /// Lets HTTP watchers share one encoding of the state. Accessed only in the hub's context.
+  /// The serialized state or reply. Empty if the entity does not exist, and if `is_stale` is true.
+  std::string bytes = {};
+  bool is_stale = false;                   ///< True if the node has lost contact with the replicas.
+  log_index index = {};                    ///< See outcome::index.
+  std::optional<std::string> cursor = {};  ///< For a stream: the position after this reply.
+  /// Lets HTTP watchers share one encoding of the value. Accessed only in the hub's context.
   mutable std::optional<std::string> encoded = {};
 };
 
-/// One watcher of one entity. The hub owns the subscription, and calls the member functions in the
+/// One watcher of one read. The hub owns the subscription, and calls the member functions in the
 /// hub's context. The hub destroys the subscription once it is closed, or when the hub terminates.
-class subscription {
+class subscription : public std::enable_shared_from_this<subscription> {
  public:
   virtual ~subscription() = default;
 
-  /// Passes a new state to the watcher. Returns false if the watcher cannot take the state now. The
-  /// hub then offers the newest state again after a `resume_watch` or a later change.
+  /// Passes a new value to the watcher. Returns false if the watcher cannot take the value now. The
+  /// hub then offers nothing more until it receives `resume_watch`.
   virtual bool offer(const std::shared_ptr<const watched_value>& value) = 0;
+  /// Reports that the watched query was rejected. The hub then destroys the subscription.
+  virtual void end(const call_outcome& /*rejection*/) {}
   virtual bool is_closed() const = 0;
   /// Called every 5 s, so that a connection can show that it is alive.
   virtual void keep_alive() {}
+
+  /// Belongs to the hub, which sets it after a refused offer, and calls it on `resume_watch`.
+  std::function<void()> on_resume;
 };
 
 struct start_watch {
   std::string service;
-  std::string entity;  ///< The name of an entity type of `service`.
-  std::string key;
+  /// The message::Invoke to repeat, for an entity type of `service`: a read of the state, a request
+  /// with a const handler, or the `resume` of an open request. Only the hub may access the message.
+  std::shared_ptr<capnp::MessageBuilder> invoke;
   std::shared_ptr<subscription> watcher;
 };
 
-/// Tells the hub that a watcher of the entity can take a state again.
+/// Tells the hub that a watcher can take a value again.
 struct resume_watch {
-  std::string service;
-  std::string entity;
-  std::string key;
+  std::weak_ptr<subscription> watcher;
 };
 
 inline actor_key watch_hub_key() {

@@ -5,6 +5,7 @@
 #include "actors/cluster/node_rules.hpp"
 #include "actors/cluster/recovery_rules.hpp"
 #include "actors/cluster/settings_rules.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 
@@ -60,6 +61,18 @@ std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false)
   return {};
 }
 
+result<std::string> store_schemas(cluster_view& view,
+                                  message::ClusterCommand::AddSchemas::Reader command) {
+  const auto bytes = command.getCatalog().asChars();
+  const auto sent = decode_catalog({bytes.begin(), bytes.size()});
+  if (!sent || (*sent).size() != 1)
+    return failure{errc::invalid_input, "the command does not contain the schemas of one program"};
+  auto next = add_schemas(view.schemas.get(), (*sent).front(), command.getAcceptedChange().cStr());
+  if (!next) return next;
+  view.schemas = shared_bytes{std::move(*next)};
+  return std::string{};
+}
+
 }  // namespace
 
 result<std::string> apply_command(cluster_metadata& state, message::ClusterCommand::Reader command,
@@ -76,6 +89,7 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::UPDATE_MISSING_GROUPS:
       return update_missing_groups(state.view, context.sender,
                                    read_names(command.getUpdateMissingGroups()));
+    case kind::ADD_SCHEMAS: return store_schemas(state.view, command.getAddSchemas());
     case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
     case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);
     case kind::REMOVE: return change_membership(command.getRemove(), node_membership::leaving);

@@ -71,14 +71,18 @@ node_ptr replica_context(const node_context& node) {
   return context;
 }
 
-status publish_first_view(const node_context& node, const cluster_config& config) {
+status publish_first_view(const node_context& node, const cluster_config& config,
+                          const shared_bytes& schemas) {
   auto stored = load_view(*node.ports.disk);
   if (stored) node.views->publish(std::move(*stored));
   if (!stored && stored.error().code == errc::corrupted)
     return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +
                                         "; copy this file from another node"};
   if (!stored && stored.error().code != errc::not_found) return stored.error();
-  if (node.view()->generation() == 0) node.views->publish(configured_view(*node.view(), config));
+  if (node.view()->generation() > 0) return done{};
+  auto first = configured_view(*node.view(), config);
+  first.schemas = schemas;
+  node.views->publish(std::move(first));
   return done{};
 }
 

@@ -19,8 +19,9 @@ service make_service();
 node_ptr replica_context(const node_context& node);
 
 /// Makes the committed view in the data directory the view of `node`. Without a stored view,
-/// publishes a view that is built from `config`. Blocks.
+/// publishes a view that is built from `config` and the encoded catalog `schemas`. Blocks.
 /// Errors: corrupted, newer_format, disk errors.
-status publish_first_view(const node_context& node, const cluster_config& config);
+status publish_first_view(const node_context& node, const cluster_config& config,
+                          const shared_bytes& schemas = {});
 
 }  // namespace understudy::metadata

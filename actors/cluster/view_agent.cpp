@@ -9,11 +9,13 @@
 #include "messages/text.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/service/partition.hpp"
+#include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -34,10 +36,12 @@ class view_agent final : public node_actor {
  public:
   view_agent(caf::actor_config& config, node_ptr context,
              std::shared_ptr<const cluster_config> cluster,
-             std::shared_ptr<const node_status_table> peers)
+             std::shared_ptr<const node_status_table> peers,
+             std::shared_ptr<const program_schemas> schemas)
       : node_actor(config, std::move(context)),
         cluster_(std::move(cluster)),
-        peers_(std::move(peers)) {}
+        peers_(std::move(peers)),
+        schemas_(std::move(schemas)) {}
 
   const char* name() const override { return "view agent"; }
 
@@ -74,10 +78,14 @@ class view_agent final : public node_actor {
   }
 
  private:
+  /// Whether the view's schema catalog has the program's stored types.
+  enum class schema_state : std::uint8_t { unchecked, missing, covered };
+
   duration interval() const { return node().timing.heartbeat_timeout / 4; }
 
   void tick() {
     announce_missing_groups();
+    announce_schemas();
     set_memory_aside(node());
     after(interval(), [this] { tick(); });
   }
@@ -149,6 +157,7 @@ class view_agent final : public node_actor {
         stored && settings && settings->current()->needs_new_start) {
       if (settings->start_again) return settings->start_again();
     }
+    if (stored && !accept_schemas(view)) return;
     if (stored) change_view(node(), view);
     if (stored) node().notices->replace(name(), {});
     if (!stored && view.version > node().view()->version) on_store_failed(stored.error());
@@ -234,6 +243,41 @@ class view_agent final : public node_actor {
                 command->message().getRoot<message::ClusterCommand>().initUpdateMissingGroups(
                     static_cast<unsigned>(missing.size())));
     announcement_ = command;
+    submit(command);
+  }
+
+  // -- Schemas
+
+  /// Compares the program with the stored `view`. Returns false if the node stops for that reason.
+  /// Once a view has covered the program, the node keeps running: a change that an operator accepts
+  /// on one node must not stop all other nodes at once.
+  bool accept_schemas(const cluster_view& view) {
+    if (schema_state_ == schema_state::covered) return true;
+    const auto covered =
+        check_schemas(view.schemas.get(), *schemas_, cluster_->accepted_schema_change);
+    if (!covered) {
+      // The next start finds the stored view, and ends with the exit code of a wrong configuration.
+      if (node().settings && node().settings->start_again)
+        node().settings->start_again();
+      else
+        quit(permanent_failure(covered.error().text));
+      return false;
+    }
+    if (schema_state_ == schema_state::unchecked)
+      for (const auto& each : find_renamed_messages(view.schemas.get(), *schemas_))
+        node().ports.log->write(severity::warning, "message_type_replaced", {{"reason", each}});
+    schema_state_ = *covered ? schema_state::covered : schema_state::missing;
+    announce_schemas();
+    return true;
+  }
+
+  void announce_schemas() {
+    if (schema_state_ != schema_state::missing || !schema_announcement_.expired()) return;
+    const auto command = std::make_shared<pending_command>([](auto) {});
+    auto body = command->message().getRoot<message::ClusterCommand>().initAddSchemas();
+    body.setCatalog(data_of(encode_catalog({*schemas_})));
+    body.setAcceptedChange(cluster_->accepted_schema_change);
+    schema_announcement_ = command;
     submit(command);
   }
 
@@ -332,6 +376,9 @@ class view_agent final : public node_actor {
 
   std::shared_ptr<const cluster_config> cluster_;
   std::shared_ptr<const node_status_table> peers_;
+  std::shared_ptr<const program_schemas> schemas_;
+  schema_state schema_state_ = schema_state::unchecked;
+  std::weak_ptr<pending_command> schema_announcement_;
   std::uint64_t recovered_version_ = 0;   ///< The view from which this node has begun a generation.
   std::vector<move_report> frozen_logs_;  ///< The reports of the frozen metadata group.
   std::uint64_t received_version_ = 0;    ///< The newest view that has arrived, stored or not.
@@ -348,8 +395,9 @@ class view_agent final : public node_actor {
 
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
                             const std::shared_ptr<const cluster_config>& cluster,
-                            std::shared_ptr<const node_status_table> peers) {
-  return system.spawn<view_agent>(node, cluster, std::move(peers));
+                            std::shared_ptr<const node_status_table> peers,
+                            std::shared_ptr<const program_schemas> schemas) {
+  return system.spawn<view_agent>(node, cluster, std::move(peers), std::move(schemas));
 }
 
 }  // namespace understudy::metadata

@@ -8,6 +8,8 @@
 /// - Reports and commands (runtime/node/controller_client.hpp): the agent sends them to the
 ///   agents of all members of the metadata group, and only the member with the controller reacts.
 /// - Upgrades: the agent tells the controller which groups of the view this node does not run.
+/// - Schemas: the agent has the program's stored types added to the view (schema_rules.hpp). The
+///   node serves meanwhile, and stops if a view with incompatible types arrives first.
 /// - Room: the agent reports the node's room to the controller (room_reporter.hpp).
 /// - Recovery: while the metadata group is being recovered, there is no controller. The agent then
 ///   writes the two views that end this state (recovery_rules.hpp).
@@ -20,11 +22,13 @@
 #include <understudy/config.hpp>
 
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/cluster/schema_catalog.hpp"
 
 namespace understudy::metadata {
 
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
                             const std::shared_ptr<const cluster_config>& cluster,
-                            std::shared_ptr<const node_status_table> peers);
+                            std::shared_ptr<const node_status_table> peers,
+                            std::shared_ptr<const program_schemas> schemas);
 
 }  // namespace understudy::metadata

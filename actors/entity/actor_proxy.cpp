@@ -119,6 +119,8 @@ class actor_proxy final : public node_actor {
       return {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
     if (reply.isRejection())
       return {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
+    if (reply.isForbidden())
+      return {outcome_kind::rejected, message::Reason::FORBIDDEN, reply.getForbidden()};
     if (reply.isInternalError())
       return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
     return {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
@@ -188,6 +190,8 @@ void reply_to_actor_request(const node_context& node, const frame& request, acto
                                      return reply.setReply(data_of(content));
                                    case actor_reply_kind::rejection:
                                      return reply.setRejection(std::string{content});
+                                   case actor_reply_kind::forbidden:
+                                     return reply.setForbidden(std::string{content});
                                    case actor_reply_kind::undelivered:
                                      return reply.setUndelivered(std::string{content});
                                    case actor_reply_kind::internal_error:

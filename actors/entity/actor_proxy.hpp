@@ -27,7 +27,7 @@ struct actor_delivery {
 /// Returns the key under which the plain actor `name` is registered on every node.
 actor_key plain_actor_key(const std::string& name);
 
-enum class actor_reply_kind { reply, rejection, undelivered, internal_error };
+enum class actor_reply_kind { reply, rejection, forbidden, undelivered, internal_error };
 
 /// Sends the ActorReply to the ActorRequest frame `request`. `content` is the serialized reply or
 /// the text of the failure. Thread-safe.

@@ -46,6 +46,7 @@ class each_node_host final : public actor_host {
   static reply_kind reply_kind_of(const call_outcome& result) {
     if (result.kind == outcome_kind::done) return reply_kind::reply;
     if (result.kind == outcome_kind::unknown) return reply_kind::internal_error;
+    if (result.reason == message::Reason::FORBIDDEN) return reply_kind::forbidden;
     return result.reason == message::Reason::UNKNOWN_TYPE ? reply_kind::undelivered
                                                           : reply_kind::rejection;
   }

@@ -1,7 +1,7 @@
 #include "actors/entity/effect_runner.hpp"
 
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/invocation.hpp"
+#include "runtime/entity/outbox.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
@@ -42,6 +42,9 @@ struct effect_runner::attempt {
 
   std::string record;  ///< The serialized StoredMessage.
   const detail::handler_info* handler = nullptr;
+  std::uint32_t number = 1;
+  std::stop_token stop = {};
+  std::shared_ptr<http_transport> http = {};
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -51,6 +54,9 @@ struct effect_runner::attempt {
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{64};
     detail::invocation call{pending->getEffectId().cStr(), 0, *body, reply};
+    call.attempt = number;
+    call.stop = stop;
+    call.http = http;
     const work_scope scope{host.crashes(), work, handler->label};
     handler->run(call);
     if (size_in_bytes(reply) > host.message_bytes_max())
@@ -88,7 +94,10 @@ std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
       auto& count = active_counts_[destination];
       for (auto& name : queue.due(now_ms, limit - count)) {
         queue.postpone(name, now_ms + effect_lease / 1ms);
-        if (!active_.emplace(effect_id{partition, name}, relay_.now()).second) continue;
+        if (!active_
+                 .emplace(effect_id{partition, name}, active_effect{relay_.now(), work.generation})
+                 .second)
+          continue;
         ++count;
         names.push_back(std::move(name));
       }
@@ -110,8 +119,8 @@ void effect_runner::schedule_report() {
   const auto& node = relay_.node();
   relay_.after(node.timing.heartbeat, [this, &node] {
     std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
-    for (const auto& [id, started_at] : active_)
-      if (relay_.now() - started_at < node.timing.stall_timeout)
+    for (const auto& [id, effect] : active_)
+      if (relay_.now() - effect.fetched_at < node.timing.stall_timeout)
         running[id.first].push_back(data_of(id.second));
     const auto view = node.view();
     for (const auto& each : running)
@@ -152,22 +161,31 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
           else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
             release(id, effect_lease);  // Another node has finished the effect.
           else
-            run(id, std::string{record});
+            run(id, std::string{record}, (*reply)->getNowMillis());
         }
       });
 }
 
-void effect_runner::run(const effect_id& id, std::string record) {
+void effect_runner::run(const effect_id& id, std::string record, std::int64_t now_ms) {
   const auto& host = relay_.node().entity_host;
   const std::string destination{effect_destination(id.second)};
   const auto* info = find_effect(destination);
   const auto started = std::make_shared<attempt>(attempt{std::move(record)});
+  started->http = relay_.node().ports.http;
   const stored_message pending{started->record};
   if (info != nullptr) started->handler = info->find(pending->getType());
   if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
     client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
     return release(id, effect_lease);
   }
+  // The job that abandons the effect is due, but may be late.
+  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms) return release(id, 1s);
+  auto& active = active_.at(id);
+  active.sender = describe(pending->getSender());
+  started->stop = active.stop.get_token();
+  const auto uncommitted = failures_.find(id);
+  started->number = 1 + std::max(pending->getAttempts(),
+                                 uncommitted == failures_.end() ? 0 : uncommitted->second);
   const auto work = effect_work(owner_, id.first, id.second);
   switch (host->crashes().verdict(work)) {
     case crash_verdict::wait: return release(id, 1s);
@@ -184,16 +202,35 @@ void effect_runner::run(const effect_id& id, std::string record) {
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
   if (ended->result != attempt::result_kind::retry || mutant(bug::failed_effect_dropped))
     return finish(id, ended);
-  const auto doublings = std::min(failures_[id]++, 10u);
+  retry(id, ended);
+}
+
+void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  const auto doublings = std::min(ended->number - 1, 10u);
   const auto ceiling = std::min(effect_backoff_min * (1 << doublings), effect_backoff_max);
   // Jitter spreads the retries of effects that failed together.
   const auto delay =
       ceiling -
       ceiling / 1024 * static_cast<std::int64_t>(relay_.node().ports.random->next() % 256);
-  client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
-                             " failed and will be retried: " + ended->content.substr(0, 200),
-                         delay);
-  release(id, delay);
+  const bool is_last = ended->number == stored_message(ended->record)->getAttemptsMax();
+  if (!is_last && is_pending(id))
+    client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
+                               " failed and will be retried: " + ended->content.substr(0, 200),
+                           delay, {}, active_.at(id).sender);
+  client_.submit(
+      id.first,
+      [&](auto request) {
+        auto failure = request.initFailEffect();
+        failure.setKey(data_of(id.second));
+        failure.setAttempt(ended->number);
+        failure.setFailure(shortened(ended->content));
+      },
+      [this, id, ended, delay, is_last](const outbox_reply* reply) {
+        if (reply == nullptr && is_last && is_pending(id))
+          return relay_.after(effect_backoff_min, [this, id, ended] { retry(id, ended); });
+        if (reply == nullptr) failures_[id] = ended->number;
+        release(id, delay);
+      });
 }
 
 void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
@@ -238,11 +275,24 @@ bool effect_runner::is_pending(const effect_id& id) const {
   });
 }
 
+/// Only the index that showed the effect can tell. A replica that has moved away or is reloading
+/// shows no effect at all, while the attempt must continue.
+void effect_runner::stop_ended_attempts() {
+  const auto has_ended = [this](const effect_id& id, const active_effect& effect) {
+    return !is_pending(id) && owner_.index.with(id.first, [&](const partition_work& work) {
+      return work.generation == effect.generation;
+    });
+  };
+  for (auto& [id, effect] : active_)
+    if (!effect.sender.empty() && !effect.stop.stop_requested() && has_ended(id, effect))
+      effect.stop.request_stop();
+}
+
 void effect_runner::tick() {
-  for (const auto& [id, started_at] : active_)
-    if (relay_.now() - started_at > relay_.node().timing.stall_timeout)
+  for (const auto& [id, effect] : active_)
+    if (relay_.now() - effect.fetched_at > relay_.node().timing.stall_timeout)
       client_.report_stuck("an attempt of the effect " +
-                           std::string{effect_destination(id.second)} +
+                           std::string{effect_destination(id.second)} + " for " + effect.sender +
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
 }

@@ -7,6 +7,10 @@
 /// its own limit of running attempts, so a system that does not respond delays only its own
 /// effects.
 ///
+/// The sender's log decides how an effect ends. Each failed attempt is committed with `failEffect`,
+/// which abandons the effect at its limit. A deadline, a cancellation or a park rule erases the
+/// record, after which the runner asks a running attempt to stop, and its result counts no more.
+///
 /// A handover does not repeat running effects. Suppose that a runs an effect and transfers its
 /// leadership to b. The attempt continues on a, which commits the result through b. Meanwhile a
 /// sends RunningEffects with every heartbeat, and each report makes b postpone the effect for one
@@ -16,6 +20,7 @@
 #include "actors/entity/outbox_client.hpp"
 
 #include <map>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -33,6 +38,8 @@ class effect_runner {
   std::optional<time_point> start_due(std::uint32_t partition);
   /// Postpones the effects that another node is running.
   void on_running_elsewhere(message::RunningEffects::Reader report);
+  /// Asks the running attempts of effects that have ended to stop.
+  void stop_ended_attempts();
   /// Returns true if no effect is running or waiting for the commit of its result.
   bool is_idle() const { return active_.empty(); }
   /// Reports attempts that do not return, and forgets the failure counts of effects that are no
@@ -43,13 +50,22 @@ class effect_runner {
   /// Identifies a pending effect by its partition and the name of its record.
   using effect_id = std::pair<std::uint32_t, std::string>;
   struct attempt;
+  struct active_effect {
+    time_point fetched_at;
+    std::uint64_t generation = 0;  ///< See partition_work::generation.
+    std::stop_source stop = {};
+    std::string sender = {};  ///< For example `order[o-13]`. Empty until the record is fetched.
+  };
 
   const detail::receiver_info* find_effect(const std::string& destination) const;
   /// Sends RunningEffects after one heartbeat, and repeats that while any effect is active.
   void schedule_report();
   void fetch(std::uint32_t partition, const std::vector<std::string>& names);
-  void run(const effect_id& id, std::string record);
+  /// `now_ms` is the time of the partition.
+  void run(const effect_id& id, std::string record, std::int64_t now_ms);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
+  /// Commits a failed attempt, and schedules the next one.
+  void retry(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Erases the effect's record, and retries until that has succeeded.
   void finish(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Frees the effect's slot. The effect becomes due again after `delay`, if it is still pending.
@@ -61,11 +77,12 @@ class effect_runner {
   const hosted_service& owner_;
   outbox_client& client_;
   std::function<void()> wake_;
-  /// The effects between their fetch and their release, with the time of the fetch.
-  std::map<effect_id, time_point> active_;
+  /// The effects between their fetch and their release.
+  std::map<effect_id, active_effect> active_;
   bool is_report_scheduled_ = false;
   std::map<std::string, unsigned, std::less<>> active_counts_;  ///< By `SERVICE/EFFECT`.
-  std::map<effect_id, unsigned> failures_;
+  /// The failed attempts whose commit has failed, as on a full disk.
+  std::map<effect_id, std::uint32_t> failures_;
 };
 
 }  // namespace understudy::entities

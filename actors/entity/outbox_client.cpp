@@ -61,17 +61,18 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
 }
 
 void outbox_client::report_blocked(const std::string& reason, duration retry_delay,
-                                   const std::string& failed_request) {
+                                   const std::string& failed_request, const std::string& entity) {
   constexpr std::size_t reasons_max = 16;
+  const auto text = entity.empty() ? reason : reason + "; it holds up " + entity;
   if (!obstacles_.contains(reason)) {
     if (obstacles_.size() == reasons_max) return;
     relay_.node().ports.log->write(severity::event,
-                                   "messages of " + owner_.name() + " are waiting: " + reason);
-    owner_.index.set_blocked(reason);
+                                   "messages of " + owner_.name() + " are waiting: " + text);
+    owner_.index.set_blocked(text);
   }
   obstacles_[reason] = {
       relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2},
-      failed_request};
+      failed_request, text};
 }
 
 void outbox_client::forget_failures(const std::string& request) {
@@ -85,7 +86,7 @@ void outbox_client::report_stuck(const std::string& symptom) {
 
 void outbox_client::expire_blocked() {
   std::erase_if(obstacles_, [this](const auto& each) { return each.second.until <= relay_.now(); });
-  owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->first);
+  owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->second.text);
 }
 
 }  // namespace understudy::entities

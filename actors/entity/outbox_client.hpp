@@ -33,9 +33,10 @@ class outbox_client {
 
   /// Logs `reason` as an event, unless it was reported recently, and shows it in the node's status
   /// until no retry has repeated it for a while. The next retry is due after `retry_delay`. The
-  /// reason ends at once if a request of the kind `failed_request` succeeds.
+  /// reason ends at once if a request of the kind `failed_request` succeeds. `entity` names one
+  /// entity that waits for this reason.
   void report_blocked(const std::string& reason, duration retry_delay,
-                      const std::string& failed_request = {});
+                      const std::string& failed_request = {}, const std::string& entity = {});
   /// Reports `symptom` like report_blocked(), unless another obstacle already names a cause.
   void report_stuck(const std::string& symptom);
   /// Forgets the obstacles that were not repeated. Call once per second.
@@ -45,6 +46,7 @@ class outbox_client {
   struct obstacle {
     time_point until;
     std::string failed_request;  ///< The partition and the action of the request, or empty.
+    std::string text;            ///< The reason with the waiting entity.
   };
 
   void forget_failures(const std::string& request);

@@ -119,6 +119,7 @@ class relay final : public node_actor {
     last_pass_ = now();
     owner_.is_relay_waking = false;
     if (is_stopping() && effects_.is_idle()) return quit();
+    effects_.stop_ended_attempts();
     ++first_partition_;  // Rotates, so that the partitions share the slots for effects.
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       const auto partition = (first_partition_ + i) % owner_.partitions;
@@ -460,6 +461,24 @@ class relay final : public node_actor {
     set("understudy_timers", "Pending timers of entities", total.timers);
     set("understudy_dead_letters", "Messages that failed and wait for an operator",
         total.dead_letters);
+    for (const auto& [type, sum] : total.types) exported_types_.insert(type);
+    for (const auto& type : exported_types_) {
+      const metrics::labels labels{{"service", owner_.name()},
+                                   {"receiver", type.receiver},
+                                   {"type", node().entity_host->type_name(type)},
+                                   {"kind", name_of(type.kind)}};
+      const auto found = total.types.find(type);
+      const auto sum = found == total.types.end() ? work_total{} : found->second;
+      const auto age_ms = sum.count == 0 ? 0 : node().cluster_time_ms() - sum.oldest_ms;
+      node()
+          .metrics->make_gauge("understudy_pending", "Pending work by receiver and type", labels)
+          .set(static_cast<double>(sum.count));
+      node()
+          .metrics
+          ->make_gauge("understudy_pending_oldest_seconds", "Age of the oldest pending work",
+                       labels)
+          .set(static_cast<double>(age_ms) / 1000);
+    }
   }
 
   const hosted_service& owner_;
@@ -468,6 +487,7 @@ class relay final : public node_actor {
   effect_runner effects_{*this, owner_, client_, [this] { wake_at(now()); }};
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
+  std::set<work_type> exported_types_;  ///< The types that have gauges, which must return to 0.
   std::optional<time_point> next_pass_;
   time_point last_pass_ = now() - relay_pass_interval;
   std::uint32_t first_partition_ = 0;

@@ -8,6 +8,7 @@
 #include "actors/http/backup_api.hpp"
 #include "actors/http/leaders_api.hpp"
 #include "actors/http/nodes_api.hpp"
+#include "actors/http/operator_api.hpp"
 #include "actors/http/settings_api.hpp"
 #include "actors/http/token_api.hpp"
 #include "actors/singleton/keys.hpp"
@@ -36,6 +37,8 @@ constexpr std::string_view services_path = "/api/v1/services/";
 constexpr std::string_view singletons_path = "/api/v1/singletons/";
 constexpr std::string_view leaders_path = "/api/v1/leaders/";
 constexpr std::string_view dead_letters_path = "/api/v1/dead-letters/";
+constexpr const char* no_caller_text =
+    "only a request to an entity has a caller; omit Understudy-Caller, --as or on_behalf_of";
 constexpr milliseconds status_timeout{2000};
 
 std::optional<std::uint64_t> parse_uint64(std::string_view text) {
@@ -45,35 +48,17 @@ std::optional<std::uint64_t> parse_uint64(std::string_view text) {
                                                                   : std::nullopt;
 }
 
-/// Returns an error message if the query has an unknown or repeated parameter, otherwise an empty
-/// string. Ignoring a misspelled parameter would silently drop a guarantee that the client asked
-/// for.
-std::string validate_query(const http_request& request,
-                           std::initializer_list<std::string_view> allowed) {
-  const auto& query = request.query;
-  for (const auto& [name, value] : query) {
-    if (std::ranges::find(allowed, name) == allowed.end()) {
-      std::string names;
-      for (const auto each : allowed) names.append(names.empty() ? "" : ", ").append(each);
-      return name + ": unknown parameter; " +
-             (names.empty() ? "this path has no parameters" : "valid parameters are " + names);
-    }
-    if (query.count(name) > 1) return name + ": duplicate parameter";
-  }
-  return {};
-}
-
 /// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key
 /// and If-Match.
-result<submit_options> parse_submit_options(const http_request& request) {
+result<submit_options> parse_submit_options(const http_request& request,
+                                            const http_access& access) {
   const auto& query = request.query;
   submit_options options;
   if (const auto header = request.headers.find("Idempotency-Key");
       header != request.headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
-    // Each user has separate keys, so that no user can fetch or block the reply of another user.
-    options.idempotency_key = idempotency_key_of(request.client, key);
+    options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);
@@ -174,23 +159,28 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   if (has_slash_in_name(request)) return reply.send(http_error(404, "no such path"));
-  const http_access access{*node_, request};
+  http_access access{*node_, request};
+  if (const auto refusal = access.identify_caller(request)) return reply.send(*refusal);
   if (is_service_request(request)) return handle_call(std::move(request), access, reply);
+  // A client needs the description or a page before its first call, even if the client may access
+  // only some keys, or acts for an end user.
+  const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
+  const bool is_page = request.method == "GET" && pages_.contains(request.path);
+  if (access.is_impersonating() && !is_description && !is_page)
+    return reply.send(http_error(400, no_caller_text));
   if (request.path == backup::api_path)
     return backup::handle_http_request(*node_, std::move(request), access, reply);
   if (request.path.starts_with(tokens_path))
     return handle_token_request(*node_, request, access, reply);
   if (request.path == settings_path || request.path == users_path)
     return handle_shared_text(node_, std::move(request), access, reply);
-  // A client needs the description or a page before its first call, even if the client may access
-  // only some keys.
-  const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
-  const bool is_page = request.method == "GET" && pages_.contains(request.path);
   if (!(is_description || is_page) || access.rights()->role < user_role::read)
     if (const auto refusal = access.check_by_default(request, reply)) return reply.send(*refusal);
   if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
   if (is_description)
-    return reply.send({200, describe_services(*node_, services_, service_configs_)});
+    return reply.send({.body = describe_services(*node_, services_, service_configs_),
+                       .headers = {{"Understudy-User", access.user_name()}}});
+  if (is_operator_path(request.path)) return handle_operator_request(node_, request, reply);
   if (request.path.starts_with(dead_letters_path))
     return handle_dead_letters(
         node_, std::string_view{request.path}.substr(dead_letters_path.size()), request, reply);
@@ -334,10 +324,15 @@ void admin_api::handle_call(http_request request, const http_access& access,
   const auto* owner = find_service(name);
   if (owner == nullptr) return reject(404, "there is no service " + name);
   if (rest.find('/') == std::string_view::npos) {
-    if (std::ranges::count(owner->receivers(), rest, &detail::receiver_info::name) > 0)
+    const bool is_receiver =
+        std::ranges::count(owner->receivers(), rest, &detail::receiver_info::name) > 0;
+    if (is_receiver && request.method == "GET")
+      return list_entity_keys(node_, name, std::string{rest}, request, access, reply);
+    if (is_receiver)
       return reject(
           404, "the path of an entity is " + std::string{services_path} + "SERVICE/ENTITY/KEY");
     if (request.method != "POST") return reject(405, "send requests with POST and a JSON body");
+    if (access.is_impersonating()) return reject(400, no_caller_text);
     const auto* type = owner->find(rest);
     if (type == nullptr || type->is_internal)
       return reject(404, "service " + name + " has no request " + std::string{rest});
@@ -346,17 +341,25 @@ void admin_api::handle_call(http_request request, const http_access& access,
       return reject(400, error);
     return execute_call(name, type, std::move(request), access, reply);
   }
-  const auto target = resolve_entity(*owner, rest, request);
+  auto target = resolve_entity(*owner, rest, request);
   if (!target)
     return reject(target.error().code == errc::not_found ? 404 : 400, target.error().text);
-  const bool is_watch = request.method == "GET" && accepts_event_stream(request);
-  const auto error = is_watch ? validate_query(request, {"key"})
-                              : validate_query(request, {"acknowledge", "reads", "after", "key"});
+  const bool is_watch =
+      request.method == "GET" && accepts_event_stream(request) && target->resumed.empty();
+  const bool is_query = request.method == "GET" && target->handler != nullptr;
+  const auto error = !target->resumed.empty() ? validate_query(request, {"key", "id"})
+                     : is_watch && is_query ? validate_query(request, {"key", "request", "cursor"})
+                     : is_watch             ? validate_query(request, {"key"})
+                     : is_query
+                         ? validate_query(request, {"reads", "after", "key", "request", "cursor"})
+                         : validate_query(request, {"acknowledge", "reads", "after", "key"});
   if (!error.empty()) return reject(400, error);
+  if (const auto given = request.query.find("request"); request.method == "GET")
+    request.body = given == request.query.end() ? "" : given->second;
   if (!is_watch) return execute_call(name, *target, std::move(request), access, reply);
   if (!access.allows(user_role::read, (*target).key))
     return reply.send(access.refuse("access to the entity's key"));
-  stream_entity(*node_, name, *target, access, reply);
+  stream_entity(*node_, name, *target, request.body, access, reply);
 }
 
 void admin_api::execute_call(const std::string& name, const call_target& target,
@@ -365,7 +368,7 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
   const auto reject = [&](int status, const std::string& reason) {
     calls_.refuse(name, http_error(status, reason), reply);
   };
-  auto options = parse_submit_options(request);
+  auto options = parse_submit_options(request, access);
   if (!options) return reject(400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
     return reject(
@@ -381,7 +384,7 @@ void admin_api::execute_call(const std::string& name, const call_target& target,
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
-    options->read_only |= entity->handler == nullptr || entity->handler->is_read_only;
+    options->read_only |= request.method == "GET" || entity->handler->is_read_only;
   if (!access.restrict_to_role(*options, is_replicated(name)))
     return calls_.refuse(name, access.refuse("the role write"), reply);
   calls_.execute(name, target, std::move(request.body), *options, access, reply);

@@ -2,6 +2,7 @@
 
 #include <capnp/schema.h>
 
+#include <algorithm>
 #include <charconv>
 
 namespace understudy {
@@ -18,6 +19,7 @@ std::string name_of(message::Reason reason) {
 int http_status_of(message::Reason reason) {
   switch (reason) {
     case message::Reason::FAILED: return 422;
+    case message::Reason::FORBIDDEN: return 403;
     case message::Reason::INTERNAL_ERROR: return 500;
     case message::Reason::MALFORMED:
     case message::Reason::NOT_READ_ONLY: return 400;
@@ -39,6 +41,21 @@ std::optional<std::uint64_t> parse_etag(std::string_view text) {
   const auto [end, error] = std::from_chars(text.data() + 1, &text.back(), digest);
   if (error != std::errc{} || end != &text.back()) return std::nullopt;
   return digest;
+}
+
+std::string validate_query(const http_request& request,
+                           std::initializer_list<std::string_view> allowed) {
+  const auto& query = request.query;
+  for (const auto& [name, value] : query) {
+    if (std::ranges::find(allowed, name) == allowed.end()) {
+      std::string names;
+      for (const auto each : allowed) names.append(names.empty() ? "" : ", ").append(each);
+      return name + ": unknown parameter; " +
+             (names.empty() ? "this path has no parameters" : "valid parameters are " + names);
+    }
+    if (query.count(name) > 1) return name + ": duplicate parameter";
+  }
+  return {};
 }
 
 http_response rejected_response(message::Reason reason, std::string_view text) {

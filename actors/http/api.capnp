@@ -35,22 +35,9 @@ struct ServiceList {         # The response to GET /api/v1/services.
   }
 }
 
-struct DeadLetterList {      # The response to GET /api/v1/dead-letters/SERVICE.
-  total @0 :UInt64;
-  deadLetters @1 :List(Letter) $Json.name("dead_letters");
-  cursor @2 :Text;           # Selects the next page. Not set on the last page.
-
-  struct Letter {
-    id @0 :Text;
-    kind @1 :Text;           # message | answer | timer | effect
-    from @2 :Text;
-    to @3 :Text;
-    type @4 :Text;
-    body @5 :Text $Http.embedded;  # null if the message has no JSON form.
-    failure @6 :Text;
-    failedMillis @7 :Int64 $Json.name("failed_ms");
-    crashed @8 :Bool;
-  }
+struct AcceptedRequest {     # The response with status 202 to a request that an entity keeps open.
+  outcome @0 :Text;          # Always "accepted".
+  id @1 :Text;
 }
 
 struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.

@@ -1,6 +1,7 @@
 #include "actors/http/call_batcher.hpp"
 
 #include "actors/client/gateway.hpp"
+#include "actors/client/late_reply.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
@@ -51,6 +52,7 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
   switch (outcome.kind) {
     case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
     case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
+    case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
     case outcome_kind::done: break;
   }
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
@@ -73,25 +75,19 @@ struct parsed_call {
   capnp::StructSchema reply;
 };
 
-result<parsed_call> parse_call(const service::request_type* type, std::string_view json) {
+result<parsed_call> parse_call(const service::request_type* type, std::string_view json,
+                               const http_access&) {
   auto body = std::make_shared<capnp::MallocMessageBuilder>(32);
   if (const auto parsed = request_from_json(json, *type, *body); !parsed) return parsed.error();
   return parsed_call{type->id, std::move(body), type->reply};
 }
 
-/// An empty body stands for a request whose fields all have their default values.
-result<parsed_call> parse_call(const entity_target& target, std::string_view json) {
-  const auto invoke = capnp::typeId<message::Invoke>();
-  const auto* handler = target.handler;
-  if (handler == nullptr)
-    return parsed_call{invoke, entities::make_invoke(target.entity->name, target.key),
-                       target.entity->state};
-  auto body = entities::make_invoke(target.entity->name, target.key, handler->type());
-  const auto request =
-      body->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
-  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
-    return parsed.error();
-  return parsed_call{invoke, std::move(body), handler->reply};
+result<parsed_call> parse_call(const entity_target& target, std::string_view json,
+                               const http_access& access) {
+  auto invoke = parse_invoke(target, json, access);
+  if (!invoke) return invoke.error();
+  return parsed_call{capnp::typeId<message::Invoke>(), std::move(*invoke),
+                     target.handler != nullptr ? target.handler->reply : target.entity->state};
 }
 
 /// Returns the type under which the metrics count a call.
@@ -164,7 +160,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
   void add(const call_target& target, std::string_view json, const submit_options& options,
            const http_access& access, const http_reply& reply, std::uint64_t caller) {
-    auto parsed = std::visit([json](const auto& each) { return parse_call(each, json); }, target);
+    auto parsed =
+        std::visit([&](const auto& each) { return parse_call(each, json, access); }, target);
     const auto counted_as = counted_type_of(target);
     const auto reject = [&](const http_response& response) {
       count_request(*node_, service_, counted_as, request_result::rejected);
@@ -188,6 +185,12 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     calls_.push_back({reply, parsed->reply, {}});
     calls_.back().is_read_only = options.read_only;
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
+    if (const auto* entity = std::get_if<entity_target>(&target);
+        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder)
+      calls_.back().open = std::make_shared<open_call>(
+          open_call{{*node_, service_, requests_.back(), entity->resumed},
+                    *entity,
+                    node_->ports.clock->now()});
   }
 
   /// Rejects a request whose client has given up before the body was parsed.
@@ -216,6 +219,12 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   }
 
  private:
+  /// The call of a handler with a responder.
+  struct open_call {
+    late_reply late;
+    entity_target target;
+    time_point started_at;
+  };
   struct call {
     http_reply reply;
     capnp::StructSchema schema;
@@ -223,6 +232,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     std::optional<http_access> reader = {};  ///< Set if the client may not write.
     bool is_read_only = false;
     std::shared_ptr<void> reservation = {};  ///< The memory for converting a large reply.
+    std::shared_ptr<open_call> open = {};
 
     void respond(std::size_t bytes_max) const {
       const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
@@ -235,7 +245,41 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   /// the other outcomes that have arrived in that message.
   void on_outcome(std::size_t index, call_outcome outcome) {
     auto done = std::move(calls_[index]);
-    done.outcome = std::move(outcome);
+    done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
+    if (done.outcome.kind == outcome_kind::accepted) return wait_for_reply(done);
+    if (done.open && !done.open->target.resumed.empty() &&
+        done.outcome.kind == outcome_kind::unknown)
+      return done.reply.send(http_error(404, done.outcome.text));
+    complete(std::move(done));
+  }
+
+  /// Lets the watch hub complete the call. Whatever else happens, the client gets status 202.
+  void wait_for_reply(const call& waiting) {
+    const auto& open = *waiting.open;
+    const auto accepted = accepted_response(service_, open.target, waiting.outcome.id);
+    const auto deadline =
+        open.started_at +
+        (open.target.wait ? duration{*open.target.wait} : duration{node_->timing.request_timeout});
+    const auto rest =
+        std::chrono::ceil<std::chrono::milliseconds>(deadline - node_->ports.clock->now());
+    // A retry may have got the replicas' cached outcome, which says "open" even after the reply. So
+    // even a client that does not wait gets one read of the reply.
+    const bool reads_once = rest.count() <= 0;
+    if (reads_once && !open.target.resumed.empty()) return waiting.reply.send(accepted);
+    waiting.reply.start_long_poll(reads_once ? node_->timing.request_timeout / 4 : rest, accepted);
+    const auto on_end = [self = shared_from_this(), waiting, accepted](call_outcome last) {
+      if (last.kind != outcome_kind::done) return waiting.reply.send(accepted);
+      auto done = waiting;
+      done.outcome = std::move(last);
+      understudy::post(self->gateway_, task{[self, done] { self->complete(done); }});
+    };
+    understudy::post(node_->registry->find(watch_hub_key()),
+                     open.late.wait(
+                         waiting.outcome.id, on_end,
+                         [reply = waiting.reply] { return reply.is_abandoned(); }, reads_once));
+  }
+
+  void complete(call done) {
     if (done.outcome.reply.size() > small_message_bytes_max && node_->memory) {
       done.reservation = node_->memory->reserve_for_conversion(done.outcome.reply.size());
       if (!done.reservation)

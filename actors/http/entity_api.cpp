@@ -3,19 +3,25 @@
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
 #include "actors/http/admin_responses.hpp"
+#include "actors/http/entity_reports.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/patterns.hpp"
-#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/call_transport.hpp"
+#include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/net/http/entity_path.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
+#include <capnp/dynamic.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <atomic>
+#include <charconv>
 
 #include "actors/http/api.capnp.h"
 
@@ -51,46 +57,107 @@ std::string list_choices(const Range& all, NameOf name_of) {
   return text;
 }
 
-std::string struct_json(std::string_view bytes, capnp::StructSchema schema) {
-  capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
-  return to_json(reader.getRoot<capnp::DynamicStruct>(schema));
-}
-
-/// Sends the states of an entity to one HTTP client.
+/// Sends the states of an entity, or the replies to a query, to one HTTP client.
 class event_stream final : public subscription {
  public:
-  event_stream(const entity_target& target, http_access access, http_reply reply)
-      : schema_(target.entity->state),
+  event_stream(const node_context& node, const entity_target& target, http_access access,
+               http_reply reply)
+      : registry_(node.registry),
+        schema_(target.handler != nullptr ? target.handler->reply : target.entity->state),
         key_(target.key),
         access_(std::move(access)),
         reply_(std::move(reply)) {}
-  ~event_stream() override { reply_.finish(); }
+  ~event_stream() override {
+    if (has_started_) reply_.finish();
+  }
+
+  /// Sends the head of the response. A query does so only with its first event, so that a
+  /// rejection has an error status, after which a browser does not reconnect.
+  void start() {
+    if (std::exchange(has_started_, true)) return;
+    const auto on_state = [has_ended = has_ended_, registry = registry_,
+                           resume = resume_watch{weak_from_this()}](http_stream_state state) {
+      if (state == http_stream_state::closed) *has_ended = true;
+      if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
+    };
+    // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
+    // keeps nginx from holding events back.
+    const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+    if (!reply_.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
+      *has_ended_ = true;
+  }
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (is_closed()) return false;
+    start();
     if (!value->encoded) value->encoded = encode(*value);
-    return !is_closed() && reply_.write(*value->encoded) == http_stream_state::open;
+    const bool is_sent = reply_.write(*value->encoded) == http_stream_state::open;
+    // The next page would leave a gap in the stream.
+    if (value->cursor && value->encoded->starts_with("event: failure")) *has_ended_ = true;
+    return is_sent;
   }
-  bool is_closed() const override { return *has_ended_ || !access_.allows(user_role::read, key_); }
-  void keep_alive() override { (void)reply_.write(":\n\n"); }
-
-  const std::shared_ptr<std::atomic<bool>>& ended_flag() const { return has_ended_; }
+  void end(const call_outcome& rejection) override {
+    const auto response = rejected_response(rejection.reason, rejection.text);
+    if (!has_started_) return reply_.send(response);
+    (void)reply_.write("event: rejected\ndata: " + response.body + "\n\n");
+  }
+  bool is_closed() const override {
+    return *has_ended_ || (!has_started_ && reply_.is_abandoned()) ||
+           !access_.allows(user_role::read, key_);
+  }
+  void keep_alive() override {
+    if (has_started_) (void)reply_.write(":\n\n");
+  }
 
  private:
   std::string encode(const watched_value& value) const try {
     if (value.is_stale) return "event: stale\ndata: {}\n\n";
-    return "data: " + (value.bytes.empty() ? "null" : struct_json(value.bytes, schema_)) + "\n\n";
+    KJ_REQUIRE(
+        value.cursor.value_or("").find_first_of(std::string_view{"\r\n\0", 3}) == std::string::npos,
+        "the cursor has a line break");
+    return (value.cursor ? "id: " + *value.cursor + "\n" : "") +
+           "data: " + (value.bytes.empty() ? "null" : struct_json(value.bytes, schema_)) + "\n\n";
   } catch (const kj::Exception& e) {
     return "event: failure\ndata: " +
-           to_json(std::string{"the state has no JSON form: "} + e.getDescription().cStr()) +
+           to_json(std::string{"the value has no JSON form: "} + e.getDescription().cStr()) +
            "\n\n";
   }
 
+  decltype(node_context::registry) registry_;
   capnp::StructSchema schema_;
   std::string key_;
   http_access access_;
   http_reply reply_;
+  bool has_started_ = false;
   std::shared_ptr<std::atomic<bool>> has_ended_ = std::make_shared<std::atomic<bool>>(false);
 };
+
+/// Reads the parameters and headers that only a query or a handler with a responder has. Throws
+/// `rejected` for invalid input.
+void read_request_options(entity_target& target, const http_request& request) {
+  constexpr std::chrono::seconds wait_max{300};
+  if (request.method == "GET" && target.handler->has_responder && request.query.contains("id")) {
+    target.resumed = request.query.find("id")->second;
+    detail::check_request_id(target.resumed);
+  } else if (request.method == "GET" && !target.handler->is_read_only) {
+    throw rejected{
+        "send the request " + target.handler->name() +
+        " with POST; to read an entity whose key ends like this, write the slash as %2F"};
+  } else if (request.method == "GET") {
+    if (const auto given = request.query.find("cursor"); given != request.query.end())
+      target.cursor = given->second;
+    if (const auto last = request.headers.find("Last-Event-ID"); last != request.headers.end())
+      target.cursor = last->second;
+  }
+  if (!target.handler->has_responder) return;
+  const auto prefer =
+      request.headers.find("Prefer");  // RFC 7240: an invalid preference is ignored.
+  if (prefer == request.headers.end() || prefer->second.find("wait=") == std::string::npos) return;
+  const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
+  if (std::uint32_t seconds = 0;
+      std::from_chars(number.data(), number.data() + number.size(), seconds).ec == std::errc{})
+    target.wait = std::min(std::chrono::seconds{seconds}, wait_max);
+}
 
 void write_entity_type(message::ServiceList::Entity::Builder out,
                        const detail::receiver_info& entity) {
@@ -134,32 +201,6 @@ void write_admin_addresses(message::ServiceList::Builder out, const node_context
   }
 }
 
-void write_dead_letter(message::DeadLetterList::Letter::Builder out,
-                       const entities::entity_host& host, message::StoredMessage::Reader letter) {
-  const auto to = letter.getReceiver();
-  const bool is_answer = !letter.getAnswer().isNone();
-  const auto* owner = host.find_service(to.getService().cStr());
-  const auto* receiver = owner == nullptr ? nullptr : owner->find(to.getName().cStr());
-  const auto* handler = receiver == nullptr ? nullptr : receiver->find(letter.getType(), is_answer);
-  std::string body = "null";
-  try {
-    if (handler != nullptr) body = struct_json(text_of(letter.getBody()), handler->request);
-  } catch (const kj::Exception&) {  // The body has no JSON form.
-  }
-  const auto* kind = is_answer                 ? "answer"
-                     : letter.hasEffectId()    ? "effect"
-                     : letter.getNumber() == 0 ? "timer"
-                                               : "message";
-  out.setKind(kind);
-  out.setFrom(entities::describe(letter.getSender()));
-  out.setTo(entities::describe(to));
-  out.setType(handler ? handler->name() : fmt::format("@{:#x}", letter.getType()));
-  out.setBody(body);
-  out.setFailure(letter.getFailure());
-  out.setFailedMillis(letter.getFailedMillis());
-  out.setCrashed(letter.getFailure().cStr() == entities::crashed_twice_text);
-}
-
 std::optional<http_response> failure_of(const call_outcome& result) {
   if (result.kind == outcome_kind::done) return std::nullopt;
   return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
@@ -198,8 +239,8 @@ http_response dead_letter_list(const entities::entity_host& host,
             if (cursor) out.setCursor(*cursor);
             auto list = out.initDeadLetters(static_cast<unsigned>(letters.size()));
             for (unsigned i = 0; i < list.size(); ++i) {
+              write_work_item(list[i], host, *entities::stored_message{letters[i].second});
               list[i].setId(letters[i].first);
-              write_dead_letter(list[i], host, *entities::stored_message{letters[i].second});
             }
           })};
 }
@@ -250,7 +291,8 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
                        })};
   entity_target target{&*entity, std::string{rest}};
   const auto slash = last_separator(rest, request);
-  if (request.method == "POST") {
+  if (request.method == "POST" ||
+      (slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr)) {
     if (slash == std::string_view::npos)
       return failure{errc::not_found,
                      "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
@@ -267,40 +309,70 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
                                         " is private; to publish it, declare `static constexpr "
                                         "bool public_state = true;` in its class"};
   }
-  const auto last_segment = rest.substr(slash + 1);
-  if (request.method == "GET" && last_segment.size() < rest.size() &&
-      entity->find_public(last_segment) != nullptr)
-    return failure{
-        errc::invalid_input,
-        "send the request " + std::string{last_segment} +
-            " with POST; to read an entity whose key ends like this, write the slash as %2F"};
   if (const auto key = request.query.find("key"); key != request.query.end())
     target.key = key->second;
   try {
     detail::check_entity_key(target.key);
+    if (target.handler != nullptr) read_request_options(target, request);
   } catch (const rejected& e) {
     return failure{errc::invalid_input, e.what()};
   }
   return target;
 }
 
+result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
+                                                            std::string_view json,
+                                                            const http_access& access) {
+  const auto* handler = target.handler;
+  auto invoke = entities::make_invoke({.entity = target.entity->name,
+                                       .key = target.key,
+                                       .type = handler != nullptr ? handler->type() : 0,
+                                       .user = access.user_name(),
+                                       .caller = &access.caller()});
+  if (handler == nullptr) return invoke;
+  auto request =
+      invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
+  if (const auto parsed = from_json(json.empty() ? "{}" : json, request); !parsed)
+    return parsed.error();
+  if (!target.cursor) return invoke;
+  KJ_IF_MAYBE (field, handler->request.findFieldByName("cursor"))
+    if (field->getType().isText()) {
+      request.set(*field, capnp::Text::Reader{*target.cursor});
+      return invoke;
+    }
+  return failure{errc::invalid_input,
+                 "cursor: " + handler->name() + " has no Text field named cursor"};
+}
+
+http_response accepted_response(const std::string& service, const entity_target& target,
+                                const std::string& id) {
+  auto location =
+      make_entity_request(service, target.entity->name, target.key, target.handler->name());
+  location.query.emplace("id", id);
+  return {202,
+          make_json<message::AcceptedRequest>([&](auto out) {
+            out.setOutcome("accepted");
+            out.setId(id);
+          }),
+          "application/json",
+          {{"Location", encode_target(location)}}};
+}
+
 void stream_entity(const node_context& node, const std::string& service,
-                   const entity_target& target, const http_access& access,
+                   const entity_target& target, std::string_view json, const http_access& access,
                    const http_reply& reply) {
   const auto hub = node.registry->find(watch_hub_key());
   if (!hub) return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
-  const auto stream = std::make_shared<event_stream>(target, access, reply);
-  const auto on_state =
-      [has_ended = stream->ended_flag(), registry = node.registry,
-       resume = resume_watch{service, target.entity->name, target.key}](http_stream_state state) {
-        if (state == http_stream_state::closed) *has_ended = true;
-        if (state == http_stream_state::open) post(registry->find(watch_hub_key()), resume);
-      };
-  // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
-  // keeps nginx from holding events back.
-  const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
-  if (reply.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
-    post(hub, start_watch{service, target.entity->name, target.key, stream});
+  const auto invoke = parse_invoke(target, json, access);
+  if (!invoke) return reply.send(http_error(400, invoke.error().text));
+  const auto stream = std::make_shared<event_stream>(node, target, access, reply);
+  if (target.handler == nullptr)
+    stream->start();
+  else
+    reply.set_fallback(
+        2 * node.timing.request_timeout,
+        rejected_response(message::Reason::TIMED_OUT, "the query has not run in time; retry it"));
+  post(hub, start_watch{service, *invoke, stream});
 }
 
 std::string describe_services(const node_context& node, const std::vector<service>& services,

@@ -17,19 +17,34 @@ namespace understudy {
 struct entity_target {
   const detail::receiver_info* entity = nullptr;
   std::string key;
-  const detail::handler_info* handler = nullptr;  ///< Null for a read or a watch.
+  const detail::handler_info* handler = nullptr;  ///< Null for a read or a watch of the state.
+  std::optional<std::string> cursor = {};         ///< Replaces the field `cursor` of a query.
+  // For a handler with a responder.
+  std::string resumed = {};  ///< The id of the open request that a GET waits for.
+  std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
 };
 
-/// Resolves `rest`, the path after SERVICE/, which is ENTITY/KEY/REQUEST for POST and ENTITY/KEY
-/// for GET. Fails with not_found for an unknown or private name, and with invalid_input for a bad
-/// key.
+/// Resolves `rest`, the path after SERVICE/, which is ENTITY/KEY/REQUEST, or ENTITY/KEY
+/// for the GET of a state. Fails with not_found for an unknown or private name, and with
+/// invalid_input for a bad key.
 result<entity_target> resolve_entity(const service& owner, std::string_view rest,
                                      const http_request& request);
 
-/// Responds with the states of an entity as server-sent events, until the client disconnects or
-/// loses the right to read the entity.
+/// Returns the Invoke of `target` with the request `json`. An empty text stands for a request whose
+/// fields have their default values.
+result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target& target,
+                                                            std::string_view json,
+                                                            const http_access& access);
+
+/// Returns the response with status 202 for the open request `id`.
+http_response accepted_response(const std::string& service, const entity_target& target,
+                                const std::string& id);
+
+/// Responds with the states of an entity, or the replies to the query `json`, as server-sent
+/// events, until the client disconnects or loses the right to read the entity.
 void stream_entity(const node_context& node, const std::string& service,
-                   const entity_target& target, const http_access& access, const http_reply& reply);
+                   const entity_target& target, std::string_view json, const http_access& access,
+                   const http_reply& reply);
 
 /// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public
 /// requests and its entity types.

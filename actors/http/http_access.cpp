@@ -1,18 +1,67 @@
 #include "actors/http/http_access.hpp"
 
 #include "actors/http/admin_responses.hpp"
+#include "actors/http/operator_api.hpp"
 #include "runtime/cluster/user_directory.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/net/http/entity_path.hpp"
 #include "runtime/node/audit.hpp"
 #include "runtime/service/key_set.hpp"
 
 namespace understudy {
+
+namespace {
+
+bool may_impersonate(const user_table& table, const user& client) {
+  return client.may_impersonate || (table.users().empty() && !table.is_pending()) ||
+         mutant(bug::anybody_impersonates);
+}
+
+/// Splits the value of a header at commas, and removes the spaces around each element.
+std::vector<std::string> split_header_list(std::string_view list) {
+  std::vector<std::string> elements;
+  for (std::size_t start = 0, end = 0; end < list.size(); start = end + 1) {
+    end = std::min(list.find(',', start), list.size());
+    auto element = list.substr(start, end - start);
+    element.remove_prefix(std::min(element.find_first_not_of(" \t"), element.size()));
+    elements.emplace_back(element.substr(0, element.find_last_not_of(" \t") + 1));
+  }
+  return elements;
+}
+
+}  // namespace
+
+std::optional<http_response> http_access::identify_caller(const http_request& request) {
+  const auto name = request.headers.find(caller_header);
+  const auto groups = request.headers.find(groups_header);
+  const auto absent = request.headers.end();
+  if (name == absent && groups == absent) {
+    if (!client_.user.empty()) caller_ = {client_.user, rights()->groups};
+    return std::nullopt;
+  }
+  if (const auto table = node_->current_users(); table && !may_impersonate(*table, *rights()))
+    return refuse("the permission to impersonate, because the request names another caller");
+  if (name == absent)
+    return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
+  principal named{name->second};
+  if (groups != absent) named.groups = split_header_list(groups->second);
+  if (const auto problem = validate_principal(named); !problem.empty())
+    return http_error(400, problem);
+  caller_ = std::move(named);
+  is_impersonating_ = true;
+  return std::nullopt;
+}
 
 std::shared_ptr<const user> http_access::rights() const {
   static const auto unrestricted = std::make_shared<const user>(user{.role = user_role::operate});
   const auto table = node_->current_users();
   if (!table) return unrestricted;
   const auto* found = table->find(client_);
-  return found != nullptr ? std::shared_ptr<const user>{table, found} : std::make_shared<user>();
+  const bool vouches =
+      found != nullptr &&
+      (is_impersonating_ ? may_impersonate(*table, *found)
+                         : caller_.name.empty() || caller_.groups == found->groups);
+  return vouches ? std::shared_ptr<const user>{table, found} : std::make_shared<user>();
 }
 
 bool http_access::restrict_to_role(submit_options& options, bool is_replicated) const {
@@ -38,8 +87,9 @@ http_response http_access::refuse(std::string_view needed) const {
 
 std::optional<http_response> http_access::check_by_default(const http_request& request,
                                                            const http_reply& reply) const {
-  // Dead letters contain private messages.
-  if (request.method == "GET" && !request.path.starts_with("/api/v1/dead-letters/")) {
+  // Dead letters and pending work contain private messages.
+  if (request.method == "GET" && !request.path.starts_with("/api/v1/dead-letters/") &&
+      !is_operator_path(request.path)) {
     if (is_open_to_all(request) || allows(user_role::read)) return std::nullopt;
     return refuse("the role read for all keys");
   }
@@ -64,11 +114,6 @@ void http_access::audit(std::string action, const http_reply& reply) const {
                    : status == 500 || status == 504 ? outcome::unknown
                                                     : outcome::failed);
   });
-}
-
-std::uint64_t idempotency_key_of(const login& client, std::string_view key) {
-  const auto hash = hash_secret(client.user + ":" + std::string{key});
-  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
 }
 
 }  // namespace understudy

@@ -3,6 +3,9 @@
 ///
 /// The default is to deny: a GET request needs the role `read` for all keys, and any other request
 /// needs the role `operate`. A route that accesses single keys calls allows() itself.
+///
+/// Impersonation changes only the caller that an entity's handler sees. The role and the prefixes
+/// are always those of the authenticated user.
 
 #include <understudy/options.hpp>
 
@@ -24,6 +27,14 @@ class http_access {
   http_access(const node_context& node, const http_request& request)
       : node_(&node), client_(request.client), peer_(request.peer) {}
 
+  /// Determines caller() from the user and the headers of `request`.
+  /// @returns the refusal if the headers are invalid or the user may not impersonate.
+  [[nodiscard]] std::optional<http_response> identify_caller(const http_request& request);
+  /// Returns the end user that the request names, or else the user with the user's groups.
+  const principal& caller() const { return caller_; }
+  /// Returns true if the request names an end user.
+  bool is_impersonating() const { return is_impersonating_; }
+
   /// Returns true if the client has the role `needed` for all keys.
   bool allows(user_role needed) const { return rights()->allows(needed); }
   /// Returns true if the client has the role `needed` for `key`.
@@ -32,7 +43,8 @@ class http_access {
   }
   /// Returns the name of the user, or an empty string for an anonymous client.
   const std::string& user_name() const { return client_.user; }
-  /// Returns the client's role and prefixes. Never returns null. A removed user has no role.
+  /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and
+  /// neither has a user who can no longer vouch for caller(), for example after leaving a group.
   std::shared_ptr<const user> rights() const;
 
   /// Makes `options` read-only if the client may not write, so that the replica rejects a request
@@ -55,11 +67,8 @@ class http_access {
   const node_context* node_;
   login client_;
   std::string peer_;
+  principal caller_;
+  bool is_impersonating_ = false;
 };
-
-/// Returns the value of submit_options::idempotency_key for the Idempotency-Key header `key` of
-/// `client`. The hash is cryptographic, so that a user cannot compute a key that collides with the
-/// key of another user. Never returns 0.
-std::uint64_t idempotency_key_of(const login& client, std::string_view key);
 
 }  // namespace understudy

@@ -3,9 +3,12 @@
 #include "actors/client/subscription.hpp"
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
+#include "actors/http/entity_reports.hpp"
 #include "actors/partitions/replica_factory.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/node_environment.hpp"
+#include "runtime/entity/park_rules.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <algorithm>
@@ -34,6 +37,15 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
     throw std::invalid_argument{
         "service " + service + " has the entity type " + entity.name +
         ", which needs stored state: choose another replication than \"none\""};
+  const char* feature =
+      !entity.tables.empty()  ? "tables, whose rows would not be atomic with each other"
+      : !entity.steps.empty() ? "steps, which two replicas could both run"
+      : std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder)
+          ? "a handler with a responder, to which two replicas could reply differently"
+          : nullptr;
+  if (has_several_writers(settings) && feature != nullptr)
+    throw std::invalid_argument{"service " + service + " has several writers, but " + entity.name +
+                                " has " + feature + ": use replication = \"leader-follower\""};
   if (has_several_writers(settings) && entity.uses_messages && !entity.tolerates_repeats)
     throw std::invalid_argument{
         "service " + service + " has several writers, so the messages and timers of " +
@@ -41,6 +53,15 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         " can be handled more than once: use replication = \"leader-follower\", or declare `static "
         "constexpr bool tolerates_repeats = true;` in the class " +
         detail::class_name(entity.class_id)};
+}
+
+/// Returns the hash by which the watch hub knows the changed record, or nullopt if no watch reads
+/// the record. Each change of a row comes with a change of its entity's summary.
+std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
+                                          const std::optional<entities::hidden_key>& hidden) {
+  if (!hidden || hidden->section == entities::section::reply) return key_hash(stored_key);
+  if (hidden->section != entities::section::summary) return std::nullopt;
+  return key_hash('\0' + std::string{hidden->name.substr(0, hidden->name.size() - 1)});
 }
 
 /// Passes the changes of one log entry to the service's work index, relay and watch hub.
@@ -63,11 +84,14 @@ void observe_commit(const commit_event& event) {
   const entities::work_index::record_getter get = [&](std::string_view key) {
     return event.records.get(key);
   };
-  for (const auto& change : event.changes)
-    if (const auto hidden = entities::hidden_key::parse(change.key))
-      has_work |= owner->index.update(partition, *hidden, change.value, get);
-    else if (is_watched)
-      changed.push_back(key_hash(change.key));
+  for (const auto& change : event.changes) {
+    const auto hidden = entities::hidden_key::parse(change.key);
+    if (hidden) has_work |= owner->index.update(partition, *hidden, change.value, get);
+    if (hidden && hidden->section == entities::section::log && change.value)
+      entities::print_committed_lines(*event.node.entity_host, hidden->name, *change.value);
+    if (!is_watched) continue;
+    if (const auto hash = watched_hash(change.key, hidden)) changed.push_back(*hash);
+  }
   if (has_work && !owner->is_relay_waking.exchange(true))
     post(event.node.registry->find(entities::relay_key(owner->name())), entities::wake_relay{});
   if (is_watched && (event.is_reset || !changed.empty()))
@@ -95,6 +119,50 @@ void write_partition_outboxes(message::NodeStatus::Outbox::Builder out,
     list[i].setPartition(partition);
     write_outbox(list[i++], work, now_ms);
   }
+}
+
+/// Names the types with the largest backlogs, those without a handler, and the standing rules.
+void write_types(message::NodeStatus::Outbox::Builder out, const node_context& node,
+                 const entities::outbox_status& work) {
+  constexpr unsigned listed_max = 16;
+  const auto& host = *node.entity_host;
+  const entities::stored_park_rules stored{work.park_rules.empty()
+                                               ? record_bytes{std::nullopt}
+                                               : std::string_view{work.park_rules.begin()->second}};
+  const auto rules = stored->getRules();
+  const auto is_parked = [&](const entities::work_type& type) {
+    for (const auto rule : rules)
+      if (parks_type(rule, type)) return true;
+    return false;
+  };
+  std::vector<std::pair<entities::work_type, entities::work_total>> types{work.types.begin(),
+                                                                          work.types.end()};
+  std::ranges::stable_sort(types, std::greater{}, [&](const auto& each) {
+    return std::pair{host.find_handler(each.first) == nullptr && !is_parked(each.first),
+                     each.second.count};
+  });
+  types.resize(std::min<std::size_t>(types.size(), listed_max));
+  for (auto each = types.begin();
+       auto listed : out.initTypes(static_cast<unsigned>(types.size()))) {
+    write_pending_type(listed, host, each->first, each->second, is_parked(each->first),
+                       node.cluster_time_ms());
+    ++each;
+  }
+  auto unknown =
+      out.initUnknownEntityTypes(static_cast<unsigned>(work.unknown_entity_types.size()));
+  for (unsigned i = 0; const auto& each : work.unknown_entity_types) unknown.set(i++, each);
+  for (unsigned i = 0; auto listed : out.initParkRules(std::min(rules.size(), listed_max)))
+    write_standing_rule(listed, host, rules[i++]);
+}
+
+std::string digest_of_receivers(const entities::entity_host& host) {
+  std::uint64_t sum = 0;
+  for (const auto& service : host.services())
+    for (const auto& receiver : service.definition.receivers())
+      for (const auto& handler : receiver.handlers)
+        sum += key_hash(
+            composite_key(service.name(), receiver.name, handler.type(), int{handler.is_answer}));
+  return entities::sortable_hex(sum);
 }
 
 }  // namespace
@@ -134,7 +202,8 @@ app attach_entities(const app& application, const cluster_config& config,
       .node = &node};
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());
-    settings.services.push_back({each, configured.partitions, has_several_writers(configured)});
+    settings.services.push_back(
+        {each, configured.partitions, has_several_writers(configured), configured.acknowledge});
   }
   node.entity_host = std::make_shared<entities::entity_host>(std::move(settings));
 
@@ -157,6 +226,7 @@ void add_entity_status(const node_context& node, message::NodeStatus::Builder st
   if (const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
       count > 0) {
     auto outboxes = status.initOutboxes(static_cast<unsigned>(count));
+    status.setReceiversDigest(digest_of_receivers(*node.entity_host));
     unsigned position = 0;
     for (const auto& each : services) {
       if (!each.has_entities()) continue;
@@ -164,6 +234,7 @@ void add_entity_status(const node_context& node, message::NodeStatus::Builder st
       const auto total = each.index.status();
       out.setService(each.name());
       write_outbox(out, total, node.cluster_time_ms());
+      write_types(out, node, total);
       if (!total.blocked.empty()) out.setBlocked(total.blocked);
       if (per_partition) write_partition_outboxes(out, each, node.cluster_time_ms());
     }

@@ -23,6 +23,7 @@
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_metrics.hpp"
 #include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/disk_limit.hpp"
@@ -51,6 +52,7 @@ struct node_plan {
   vip_manager_factory make_vip_manager;
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
   limits_adjuster adjust_limits;
+  std::shared_ptr<const program_schemas> schemas;
   engine_ptr rocks = {};  ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
   std::shared_ptr<child_registry> root_children = {};
@@ -237,7 +239,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
        .drain_timeout = seconds{8}},
       {.name = "view agent",
-       .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table)},
+       .start =
+           start_with(metadata::spawn_view_agent, node, complete, plan->node_table, plan->schemas)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   const auto early = entity_children(node, plan);
@@ -270,6 +273,19 @@ engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context
     limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
   }
   return rocks_engine(limits);
+}
+
+/// Publishes the node's first view, and checks that the program can read the cluster's data.
+status load_first_view(const node_context& node, const cluster_config& config,
+                       const program_schemas& own) {
+  auto seed = add_schemas({}, own);
+  if (!seed) return seed.error();
+  if (auto published = metadata::publish_first_view(node, config, shared_bytes{std::move(*seed)});
+      !published)
+    return published;
+  const auto checked =
+      check_schemas(node.view()->schemas.get(), own, config.accepted_schema_change);
+  return checked ? status{done{}} : checked.error();
 }
 
 /// Returns true if browsers request `path` unchanged, without escaping or removing anything.
@@ -357,12 +373,17 @@ node_program make_program(const app& application, const cluster_config& config,
           " cannot have partitions: the service does not declare which records the request " +
           unroutable->request.getShortDisplayName().cStr() + " accesses; call declare_keys()"};
   }
-  const node_plan shared{application, std::make_shared<const cluster_config>(config),
-                         make_vip_manager, std::move(names), adjust_limits};
+  const node_plan shared{application,
+                         std::make_shared<const cluster_config>(config),
+                         make_vip_manager,
+                         std::move(names),
+                         adjust_limits,
+                         std::make_shared<const program_schemas>(
+                             describe_stored_types(application.services, application.version))};
   return [shared](caf::actor_system& system, const node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
-    if (auto published = metadata::publish_first_view(*node, complete); !published)
-      throw std::runtime_error{published.error().text};
+    if (auto loaded = load_first_view(*node, complete, *shared.schemas); !loaded)
+      throw std::runtime_error{loaded.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));
     node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);

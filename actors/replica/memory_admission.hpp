@@ -51,7 +51,7 @@ std::optional<rejection> check_memory(const node_context& node, const View& view
                                       std::uint64_t request_type, IsReplica is_replica) {
   if (!node.memory || !view.has_changes() || mutant(bug::memory_limit_ignored)) return std::nullopt;
   const bool checks_growth = !mutant(bug::delete_rejected_at_memory_limit);
-  if (view.only_erases() && checks_growth) return std::nullopt;
+  if (view.counts_as_delete() && checks_growth) return std::nullopt;
   const bool is_background =
       request_type == 0 || request_type == capnp::typeId<message::OutboxRequest>();
   auto shortage = node.memory->find_shortage({view.bytes(), is_background, is_replica});

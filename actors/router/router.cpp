@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 /// Returns true if the service itself has rejected the request, so that every node would do so.
 bool is_final_rejection(message::Reason reason) {
-  return reason == message::Reason::FAILED || reason == message::Reason::MALFORMED ||
+  return is_handler_rejection(reason) || reason == message::Reason::MALFORMED ||
          reason == message::Reason::UNKNOWN_TYPE || reason == message::Reason::UNKNOWN_FIELD ||
          reason == message::Reason::INTERNAL_ERROR;
 }
@@ -189,6 +189,7 @@ void router::on_session_expired(const call_dispatcher::match& found) {
 void router::complete(request_sequence id, const outcome& result) {
   calls_.remove(id);
   switch (result.kind) {
+    case outcome_kind::accepted:
     case outcome_kind::done: counters_.done.add(); break;
     case outcome_kind::rejected: counters_.rejected.add(); break;
     case outcome_kind::unknown: counters_.unknown.add(); break;

@@ -382,6 +382,10 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
     for (const auto outbox : node.getOutboxes()) {
       if (outbox.getService().cStr() != service) continue;
       out.setService(outbox.getService());
+      if (const auto types = outbox.getTypes();
+          types.size() > 0 &&
+          (out.getTypes().size() == 0 || types[0].getCount() > out.getTypes()[0].getCount()))
+        out.setTypes(types);  // The node with the largest backlog speaks for the cluster.
       if (outbox.hasBlocked() && !out.hasBlocked()) out.setBlocked(outbox.getBlocked());
       out.setOldestMillis(std::max(out.getOldestMillis(), outbox.getOldestMillis()));
       for (const auto each : outbox.getPerPartition()) {

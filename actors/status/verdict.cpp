@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 namespace understudy {
@@ -286,6 +287,54 @@ void add_link_findings(const cluster_health& health, const node_health& node,
   }
 }
 
+/// Returns the advice for a node at its memory limit, which names a large backlog.
+std::string memory_advice(message::NodeStatus::Reader status) {
+  constexpr std::uint64_t backlog_min = 1000;
+  for (const auto outbox : status.getOutboxes())
+    for (const auto each : outbox.getTypes())
+      if (each.getCount() >= backlog_min && each.getKind() == "message")
+        return fmt::format(
+            "{0} messages {1} are waiting for {2}: if they are a runaway chain, run `pending park "
+            "{2} {1} --discard`; otherwise delete records, raise memory_max, or add nodes",
+            each.getCount(), each.getType().cStr(), each.getReceiver().cStr());
+  return "delete records, raise memory_max, or add nodes";
+}
+
+/// Adds the pending work without a handler, or with `warnings` the standing rules and the stored
+/// entities without a class. If the running programs differ, another node may know the type.
+void add_entity_findings(const cluster_health& health, bool warnings, std::vector<finding>& found) {
+  std::set<std::string> programs;
+  for (const auto& node : health.nodes)
+    if (node.status) programs.insert(node.status->getReceiversDigest());
+  const auto add = [&](std::string reason, std::string next_step) {
+    if (std::ranges::count(found, reason, &finding::reason) == 0)
+      found.push_back({warnings ? health_level::healthy : health_level::degraded, std::move(reason),
+                       std::move(next_step)});
+  };
+  for (const auto& node : health.nodes)
+    for (const auto outbox : node.status.value_or(message::NodeStatus::Reader{}).getOutboxes()) {
+      for (const auto each : outbox.getTypes())
+        if (const auto name =
+                fmt::format("{} {}", each.getReceiver().cStr(), each.getType().cStr());
+            !warnings && each.getUnknown() && programs.size() == 1)
+          add("no running node has a handler for the pending work " + name,
+              "restore the handler, or run `pending park " + name + "`");
+      if (!warnings) continue;
+      for (const auto each : outbox.getUnknownEntityTypes())
+        if (programs.size() == 1)
+          add(fmt::format("{} stores entities of the type {}, which no running node knows",
+                          outbox.getService().cStr(), each.cStr()),
+              "to use or erase them, register the type again");
+      for (const auto each : outbox.getParkRules()) {
+        const auto name = fmt::format(
+            "{}{}{}{}{}", each.getReceiver().cStr(), each.getType().size() > 0 ? " " : "",
+            each.getType().cStr(), each.getKey().size() > 0 ? " --key " : "", each.getKey().cStr());
+        add("the work for " + name + " is parked",
+            "run `pending unpark " + name + "` once the cause is fixed");
+      }
+    }
+}
+
 /// Adds the findings about the resources and the background work of `node`.
 void add_resource_findings(const node_health& node, std::vector<finding>& found) {
   const auto add = [&](std::string reason, std::string next_step) {
@@ -300,7 +349,7 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
         "free some space, delete records, or add nodes");
   if (status.getMemory().getExhausted())
     add(node.name + " has reached its memory limit, and rejects writes that add data",
-        "delete records, raise memory_max, or add nodes");
+        memory_advice(status));
   if (status.getDescriptors().getExhausted())
     add(node.name + " has too many open files, and rejects connections",
         "close idle clients, or raise the limit on open files");
@@ -315,7 +364,8 @@ void add_resource_findings(const node_health& node, std::vector<finding>& found)
     if (outbox.hasBlocked())
       add(fmt::format("messages of {} are waiting on {}: {}", outbox.getService().cStr(), node.name,
                       outbox.getBlocked().cStr()),
-          "remove the obstacle; the delivery then resumes");
+          "remove the obstacle, and the delivery resumes; `pending list` and `entities inspect` "
+          "show the work");
   for (auto task : status.getParkedTasks())
     add(fmt::format("{} is parked on {} after two crashes", task.cStr(), node.name),
         "fix the task, then run dead-letters resume");
@@ -361,6 +411,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   add_metadata_majority(health, found);
   add_unreachable_nodes(health, found);
   add_split_brains(health, found);
+  add_entity_findings(health, false, found);
   // Causes come before their symptoms, such as a full disk before the replicas that lag.
   for (const auto& node : health.nodes)
     if (node.status) add_resource_findings(node, found);
@@ -377,6 +428,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   // A drained node may be stopped, so the dial errors only add the causes.
   found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
   add_notices(health, true, found);
+  add_entity_findings(health, true, found);
   found.resize(std::min(found.size(), findings_max));
   for (auto& each : found)
     for (auto* text : {&each.reason, &each.next_step})

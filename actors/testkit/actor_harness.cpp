@@ -63,7 +63,7 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
 }
 
 void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
-  auto& publish = probes_.at(watch->of)->publish;
+  auto& publish = probes_.at(watch->read.to)->publish;
   publish = [this, watch, earlier_watches = publish](const std::string& state) {
     if (earlier_watches) earlier_watches(state);
     run_in_actor([watch, state] { watch->deliver(state, /*is_stale=*/false); });

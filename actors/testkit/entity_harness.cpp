@@ -1,9 +1,11 @@
 #include "actors/testkit/entity_harness.hpp"
 
-#include "runtime/entity/stored_record.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <algorithm>
+#include <deque>
 #include <stdexcept>
 
 #include "messages/empty.capnp.h"
@@ -12,157 +14,350 @@ namespace understudy::detail {
 
 namespace {
 
-capnp::AnyPointer::Reader body_of(const outgoing_message& message) {
-  return message.body->getRoot<capnp::AnyPointer>().asReader();
-}
+using entities::section;
+using entities::stored_message;
 
-/// Converts the current exception of a handler. Unlike a node, the harness shows the text of a bug.
-rejection rejection_for_test() {
-  auto cause = rejection_from_exception();
-  if (cause.reason == message::Reason::MALFORMED) cause.reason = message::Reason::INTERNAL_ERROR;
-  return cause;
-}
+/// The records of the partition. Tells the harness about each hidden record that is written.
+class observed_records final : public record_view {
+ public:
+  record_bytes get(std::string_view key) override {
+    const auto found = records_.find(key);
+    return found == records_.end() ? record_bytes{std::nullopt} : std::string_view{found->second};
+  }
+  void put(std::string_view key, std::string value) override {
+    const auto [stored, is_new] = records_.insert_or_assign(std::string{key}, std::move(value));
+    if (const auto hidden = entities::hidden_key::parse(key))
+      on_put(*hidden, stored->second, is_new);
+  }
+  void erase(std::string_view key) override { records_.erase(std::string{key}); }
+  void clear() override { records_.clear(); }
+  std::uint64_t size() override { return records_.size(); }
+  std::uint32_t scan(std::uint32_t, scan_budget&, const record_callback& visit) override {
+    for (const auto& [key, value] : records_) visit(key, value);
+    return 0;
+  }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return first_keys_of(records_, range, count_max, [](auto& each) { return &each.first; });
+  }
+  std::int64_t now_ms() const override { return time_ms; }
 
-/// Fails the test where a cluster would store a dead letter.
-[[noreturn]] void fail_as_dead_letter(const std::string& subject, capnp::StructSchema type,
-                                      const std::string& reason) {
-  throw std::runtime_error{subject + " " + type.getShortDisplayName().cStr() +
-                           " would become a dead letter: " + reason};
-}
+  std::int64_t time_ms = 1'767'225'600'000;  // 2026-01-01T00:00:00Z
+  std::function<void(const entities::hidden_key&, const std::string& value, bool is_new)> on_put;
+
+ private:
+  std::map<std::string, std::string, std::less<>> records_;
+};
 
 }  // namespace
 
-entity_harness::entity_harness(receiver_info entity, std::string key)
-    : entity_(std::move(entity)), key_(std::move(key)) {
-  check_entity_key(key_);
+class entity_harness::partition final : public entities::dispatch_environment {
+ public:
+  partition(receiver_info type, std::string entity_key)
+      : entity(std::move(type)), key(std::move(entity_key)) {
+    check_entity_key(key);
+    records.on_put = std::bind_front(&partition::on_put, this);
+  }
+
+  const std::string& service_name() const override { return service_; }
+  entities::dispatch_limits limits() const override { return {}; }
+  const receiver_info* find_entity(std::string_view name) const override {
+    return name == entity.name ? &entity : nullptr;
+  }
+  entities::receiver_name locate(const outgoing_message& message) override {
+    schemas_[message.type.getProto().getId()] = message.type;
+    return {service_,
+            classes_.try_emplace(class_name(message.receiver_class), message.receiver_class)
+                .first->first};
+  }
+  std::optional<std::uint32_t> partition_of(entities::receiver_name,
+                                            std::string_view) const override {
+    return 0;
+  }
+  /// Unlike a node, the harness shows the text of a bug.
+  rejection explain_exception(const handler_info&, capnp::AnyPointer::Reader) override {
+    auto cause = rejection_from_exception();
+    if (cause.reason == message::Reason::MALFORMED) cause.reason = message::Reason::INTERNAL_ERROR;
+    return cause;
+  }
+  void log_after_commit(entities::log_token&, entities::log_line line) override {
+    log_lines.push_back(std::move(line.text));
+  }
+
+  /// Runs `request(dispatcher&)`, and fails the test if that has stored a dead letter.
+  template <class Request>
+  void execute(Request request) {
+    entities::dispatcher handlers{*this, records};
+    request(handlers);
+    if (!dead_letter_.empty()) throw std::runtime_error{std::exchange(dead_letter_, {})};
+  }
+
+  /// Runs the queued deliveries and everything that is due until `end_ms`, unless a caller is
+  /// already doing that.
+  void settle(std::int64_t end_ms) {
+    if (std::exchange(is_settling_, true)) return;
+    const auto done = kj::defer([this] { is_settling_ = false; });
+    const auto steps_per_instant_max = 200'000 + due_.size();
+    for (std::size_t steps = 0;
+         !deliveries_.empty() || (!due_.empty() && due_.begin()->first <= end_ms); ++steps) {
+      if (steps == steps_per_instant_max)
+        throw std::runtime_error{
+            "the entity sends messages without end, or a timer keeps setting itself without a "
+            "delay"};
+      if (!deliveries_.empty()) {
+        const auto next = std::move(deliveries_.front());
+        deliveries_.pop_front();
+        next();
+        continue;
+      }
+      const auto next = due_.extract(due_.begin());
+      if (next.key() > records.time_ms) steps = 0;
+      records.time_ms = std::max(records.time_ms, next.key());
+      execute([&](entities::dispatcher& handlers) { handlers.fire(next.mapped()); });
+    }
+  }
+  /// Runs the deliveries, and the jobs that they start, but no timer.
+  void settle() { settle(INT64_MIN); }
+
+  std::size_t count(section part) { return hidden.names(part, "", "", SIZE_MAX).size(); }
+  entities::stored_record<message::EntitySummary> summary() {
+    return entities::stored_record<message::EntitySummary>{
+        hidden.get(section::summary, entities::owner_name(entity.name, key))};
+  }
+  capnp::AnyPointer::Reader keep(const record_bytes& bytes) {
+    auto copy = copies_.emplace_back(64).getRoot<capnp::AnyPointer>();
+    if (bytes) copy.set(*entities::stored_record<capnp::AnyPointer>{*bytes});
+    return copy.asReader();
+  }
+
+  const receiver_info entity;
+  const std::string key;
+  observed_records records;
+  entities::outbox hidden{*this, records};
+  probe_table probes;
+  std::map<std::string, std::shared_ptr<call_state>> open_calls;  ///< By the id of the request.
+  std::size_t awaited_answers = 0;                                ///< From the probes of entities.
+  std::vector<std::string> log_lines;
+
+ private:
+  void on_put(const entities::hidden_key& at, const std::string& value, bool is_new) {
+    const std::string name{at.name};
+    switch (at.section) {
+      case section::message:
+        return deliveries_.push_back([this, name, value] {
+          hidden.erase(section::message, name);
+          deliver(value);
+        });
+      case section::effect:
+        if (is_new) deliveries_.push_back([this, name] { start_attempt(name); });
+        return;
+      case section::timer:
+      case section::job:
+        return schedule(entities::scheduled_name(at.section, name), *stored_message{value});
+      case section::reply:
+        return deliveries_.push_back([this, value] {
+          const stored_message kept{value};
+          open_calls.extract(kept->getRequest().getId().cStr())
+              .mapped()
+              ->complete({.kind = outcome_kind::done,
+                          .reply = std::string{text_of(kept->getAnswer().getReply())}});
+        });
+      case section::dead: return describe_dead_letter(*stored_message{value});
+      default: return;
+    }
+  }
+
+  /// A replaced or cancelled timer stays in `due_`, and the dispatcher ignores it.
+  void schedule(const std::string& name, message::StoredMessage::Reader work) {
+    if (work.hasJob() && work.getDueMillis() <= records.time_ms)
+      deliveries_.push_back(
+          [this, name] { execute([&](auto& handlers) { handlers.fire(name); }); });
+    else if (work.getDueMillis() != INT64_MAX)
+      due_.emplace(work.getDueMillis(), name);
+  }
+
+  void describe_dead_letter(message::StoredMessage::Reader letter) {
+    const auto kind = entities::kind_of(letter);
+    const std::string subject = kind == entities::work_kind::timer ? "the timer "
+                                : kind == entities::work_kind::answer
+                                    ? "the answer to "
+                                    : "without an answer handler, the rejected message ";
+    dead_letter_ = subject + schema_of(letter).getShortDisplayName().cStr() +
+                   " would become a dead letter: " + letter.getFailure().cStr();
+  }
+
+  capnp::StructSchema schema_of(message::StoredMessage::Reader work) const {
+    const auto* handler = entity.find(work.getType());
+    return handler != nullptr ? handler->request : schemas_.at(work.getType());
+  }
+  /// A probe's reply is of whatever type the answer handler expects.
+  std::uint64_t expected_reply_type(message::StoredMessage::Reader sent) const {
+    const auto* handler = entity.find(sent.getType(), /*is_answer=*/true);
+    return handler == nullptr ? 0 : handler->reply.getProto().getId();
+  }
+
+  void show_to_probe(message::StoredMessage::Reader sent, probed_message::response_handler respond,
+                     std::function<void(const std::string&)> fail = {}) {
+    const auto to = sent.getReceiver();
+    const auto shown = std::make_shared<probed_message>(
+        schema_of(sent), *entities::stored_record<capnp::AnyPointer>{sent.getBody()},
+        "alone-" + std::to_string(sent.getNumber()), std::move(respond));
+    shown->on_failure = std::move(fail);
+    probes.at({classes_.at(to.getName()), std::string{text_of(to.getKey())}})->receive(shown);
+  }
+
+  void deliver(const std::string& bytes) {
+    const stored_message sent{bytes};
+    if (sent->getReceiver().getName().cStr() == entity.name &&
+        text_of(sent->getReceiver().getKey()) == key)
+      return execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
+    awaited_answers += sent->getWantsAnswer() ? 1u : 0u;
+    show_to_probe(*sent, [this, bytes](bool is_done, const std::string& content) {
+      const stored_message answered{bytes};
+      execute([&](entities::dispatcher&) {
+        if (!answered->getWantsAnswer())
+          return is_done ? void() : void(hidden.add_dead_letter(1, *answered, content));
+        --awaited_answers;
+        hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
+          is_done ? answer.getAnswer().setReply(data_of(content))
+                  : answer.getAnswer().setRejection(content);
+          answer.setReplyType(expected_reply_type(*answered));
+        });
+      });
+      settle();
+    });
+  }
+
+  void start_attempt(const std::string& name) {
+    const stored_message pending{hidden.get(section::effect, name)};
+    if (!pending.exists()) return;
+    const auto respond = [this, name, type = expected_reply_type(*pending)](
+                             bool is_done, const std::string& content) {
+      capnp::MallocMessageBuilder request;
+      auto result = request.initRoot<message::OutboxRequest>().initFinishEffect();
+      result.setKey(data_of(name));
+      is_done ? result.setReply(data_of(content)) : result.setFailure(content);
+      result.setReplyType(type);
+      execute([&](entities::dispatcher& handlers) { handlers.finish_effect(result); });
+      settle();
+    };
+    show_to_probe(*pending, respond,
+                  [this, name, attempt = pending->getAttempts() + 1](const std::string& text) {
+                    capnp::MallocMessageBuilder request;
+                    auto failure = request.initRoot<message::OutboxRequest>().initFailEffect();
+                    failure.setKey(data_of(name));
+                    failure.setAttempt(attempt);
+                    failure.setFailure(text);
+                    execute([&](entities::dispatcher& handlers) { handlers.fail_effect(failure); });
+                    deliveries_.push_back([this, name] { start_attempt(name); });
+                    settle();
+                  });
+  }
+
+  const std::string service_ = "alone";
+  std::map<std::string, const char*> classes_;  ///< The class ids of the receivers, by name.
+  std::map<std::uint64_t, capnp::StructSchema> schemas_;  ///< Of the sent messages, by type id.
+  std::deque<std::function<void()>> deliveries_;
+  /// The scheduled_name() of each timer and job, by due time and then in the order of their
+  /// setting.
+  std::multimap<std::int64_t, std::string> due_;
+  std::deque<capnp::MallocMessageBuilder> copies_;
+  std::string dead_letter_;  ///< Describes a dead letter of the running request.
+  bool is_settling_ = false;
+};
+
+entity_harness::entity_harness(receiver_info entity, std::string key) {
+  if (const auto error = validate_parts(entity); !error.empty()) throw std::invalid_argument{error};
+  partition_ = std::make_unique<partition>(std::move(entity), std::move(key));
 }
 
-std::shared_ptr<call_state> entity_harness::call(std::uint64_t type,
-                                                 capnp::AnyPointer::Reader body) {
+entity_harness::~entity_harness() = default;
+
+std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyPointer::Reader body,
+                                                 const principal& caller) {
+  auto& self = *partition_;
   auto result = std::make_shared<call_state>([](call_state&) {});
+  const auto request = entities::make_invoke({.entity = self.entity.name,
+                                              .key = self.key,
+                                              .type = type,
+                                              .body = body,
+                                              .caller = &caller,
+                                              .accepts_late_reply = true});
+  capnp::MallocMessageBuilder reply{64};
   try {
-    result->complete({.kind = outcome_kind::done, .reply = run(*entity_.find(type), body)});
-  } catch (...) {
-    const auto cause = rejection_for_test();
-    result->complete({outcome_kind::rejected, cause.reason, cause.text});
+    entities::dispatcher{self, self.records}.invoke(request->getRoot<message::Invoke>(), reply);
+    if (const auto late = reply.getRoot<message::LateReply>().asReader(); late.isReply())
+      result->complete(
+          {.kind = outcome_kind::done, .reply = std::string{text_of(late.getReply())}});
+    else
+      self.open_calls[late.getId()] = result;
+  } catch (const inner_rejection& e) {
+    result->complete({outcome_kind::rejected, e.reason, e.what()});
   }
-  settle();
+  self.settle();
   return result;
 }
 
 void entity_harness::advance(std::chrono::milliseconds length) {
-  const auto end_ms = now_ms_ + length.count();
-  const auto firings_per_instant_max = 100'000 + timers_.size();
-  for (std::size_t firings = 0; !timers_.empty(); ++firings) {
-    const auto next = std::ranges::min_element(timers_, {}, [](const auto& each) {
-      return std::pair{each.second.message->due_ms, each.second.order};
-    });
-    if (next->second.message->due_ms > end_ms) break;
-    const auto timer = timers_.extract(next).mapped().message;
-    if (timer->due_ms > now_ms_) firings = 0;
-    if (firings > firings_per_instant_max)
-      throw std::runtime_error{std::string{"the timer "} +
-                               timer->type.getShortDisplayName().cStr() +
-                               " keeps setting itself without a delay"};
-    now_ms_ = std::max(now_ms_, timer->due_ms);
-    try {
-      run(*entity_.find(timer->type.getProto().getId()), body_of(*timer));
-    } catch (...) {
-      fail_as_dead_letter("the timer", timer->type, rejection_from_exception().text);
-    }
-    settle();
-  }
-  now_ms_ = end_ms;
+  const auto end_ms = now_ms() + length.count();
+  partition_->settle(end_ms);
+  partition_->records.time_ms = end_ms;
 }
 
 capnp::AnyPointer::Reader entity_harness::state() {
-  auto copy = returned_states_.emplace_back(64).getRoot<capnp::AnyPointer>();
-  if (state_) copy.set(*entities::stored_record<capnp::AnyPointer>{*state_});
-  return copy.asReader();
+  auto& self = *partition_;
+  return self.keep(self.records.get(entities::stored_entity_key(self.entity.name, self.key)));
 }
 
-std::string entity_harness::run(const handler_info& handler, capnp::AnyPointer::Reader body,
-                                answer_input answer) {
-  capnp::MallocMessageBuilder reply{64};
-  invocation call{key_, now_ms_, body, reply, answer};
-  if (state_) call.state.load(*state_);
-  handler.run(call);
-  for (const auto& each : call.outgoing) check(each);
-  auto edited = call.state.edited_bytes();
-  check_result_size(handler, call, edited ? edited->size() : 0);
-  if (edited || call.state.was_erased()) state_ = std::move(edited);
-  for (auto& each : call.outgoing) dispatch(std::make_shared<outgoing_message>(std::move(each)));
-  return to_bytes(reply);
-}
-
-void entity_harness::check(const outgoing_message& message) const {
-  if (message.receiver_class != nullptr) {
-    if (!message.is_for_effect) check_entity_key(message.key);
-  } else {
-    check_timer(entity_, message);
-  }
-}
-
-void entity_harness::dispatch(const message_ptr& message) {
-  const auto type = message->type.getProto().getId();
-  const auto number = ++message_count_;
-  if (message->receiver_class == nullptr) {
-    timers_.erase({type, message->key});
-    if (message->body) timers_[{type, message->key}] = {number, message};
-  } else if (message->receiver_class == entity_.class_id && message->key == key_) {
-    deliveries_.push_back([this, message, type] {
-      std::string reply;
-      try {
-        reply = run(*entity_.find(type), body_of(*message));
-      } catch (...) {
-        const auto cause = rejection_for_test();
-        return on_response(message, false, cause.text,
-                           cause.reason == message::Reason::INTERNAL_ERROR);
-      }
-      on_response(message, true, reply);
-    });
-  } else {
-    deliveries_.push_back([this, message, number] {
-      probes_.at({message->receiver_class, message->key})
-          ->receive(std::make_shared<probed_message>(
-              message->type, body_of(*message), "alone-" + std::to_string(number),
-              [this, message](bool is_done, const std::string& content) {
-                on_response(message, is_done, content);
-              }));
-    });
-  }
-}
-
-void entity_harness::on_response(const message_ptr& sent, bool is_done, const std::string& content,
-                                 bool has_internal_error) {
-  const auto* handler = entity_.find(sent->type.getProto().getId(), /*is_answer=*/true);
-  if (handler == nullptr && !is_done)
-    fail_as_dead_letter("without an answer handler, the rejected message", sent->type, content);
-  if (handler == nullptr) return;
-  deliveries_.push_back([this, sent, handler, is_done, content, has_internal_error] {
-    const bool has_reply = is_done && handler->reply != capnp::Schema::from<message::Empty>();
-    const entities::stored_record<capnp::AnyPointer> reply{has_reply ? record_bytes{content}
-                                                                     : std::nullopt};
-    try {
-      run(*handler, body_of(*sent),
-          {sent->key, is_done, *reply, is_done ? std::string_view{} : content, has_internal_error});
-    } catch (...) {
-      fail_as_dead_letter("the answer to", sent->type, rejection_from_exception().text);
-    }
+raw_page entity_harness::rows(capnp::StructSchema row, std::string_view name) {
+  auto& self = *partition_;
+  const auto declared = std::ranges::find_if(self.entity.tables, [&](const table_info& each) {
+    return each.row == row && (name.empty() || each.name == name);
   });
-  settle();
+  if (declared == self.entity.tables.end())
+    throw std::logic_error{self.entity.name + " lists no such table in `tables`"};
+  raw_page page;
+  const auto summary = self.summary();
+  for (const auto table : summary->getTables()) {
+    if (table.getName().cStr() != declared->name) continue;
+    const auto prefix = entities::sortable_hex(table.getId());
+    for (const auto& each : self.hidden.names(section::row, prefix, "", SIZE_MAX))
+      page.rows.emplace_back(each.substr(prefix.size()),
+                             self.keep(self.hidden.get(section::row, each)));
+  }
+  return page;
 }
 
-void entity_harness::settle() {
-  if (std::exchange(is_settling_, true)) return;
-  const auto done = kj::defer([this] { is_settling_ = false; });
-  constexpr unsigned deliveries_max = 1'000'000;
-  for (unsigned count = 0; !deliveries_.empty(); ++count) {
-    if (count == deliveries_max) throw std::runtime_error{"the entity sends messages without end"};
-    const auto next = std::move(deliveries_.front());
-    deliveries_.pop_front();
-    next();
-  }
+std::int64_t entity_harness::now_ms() const {
+  return partition_->records.time_ms;
+}
+
+std::size_t entity_harness::timer_count() const {
+  return partition_->count(section::timer);
+}
+
+std::size_t entity_harness::open_request_count() const {
+  return partition_->count(section::request);
+}
+
+bool entity_harness::has_forgotten_request() const {
+  return open_request_count() > 0 && timer_count() == 0 && partition_->awaited_answers == 0 &&
+         partition_->count(section::sent) == 0;
+}
+
+std::string entity_harness::current_step() const {
+  const auto summary = partition_->summary();
+  const auto steps = summary->getFlow().getSteps();
+  return summary->getFlow().getPhase() == message::Flow::Phase::RUNNING
+             ? steps[steps.size() - 1].getName()
+             : "";
+}
+
+const std::vector<std::string>& entity_harness::log_lines() const {
+  return partition_->log_lines;
+}
+
+probe_table& entity_harness::probes() {
+  return partition_->probes;
 }
 
 }  // namespace understudy::detail

@@ -11,11 +11,68 @@
 
 namespace understudy {
 
+namespace {
+
+/// Returns how `flow` violates the rules of steps, or nullopt.
+std::optional<std::string> find_flow_violation(message::Flow::Reader flow) {
+  using phase = message::Flow::Phase;
+  using status = message::Flow::Step::Status;
+  bool has_earlier_undo = false;
+  for (const auto step : flow.getSteps()) {
+    const std::string name = step.getName();
+    const bool is_undone = step.getStatus() == status::UNDONE;
+    if (flow.getPhase() == phase::SUCCEEDED && step.getStatus() != status::DONE)
+      return "has succeeded without completing the step " + name;
+    if ((flow.getPhase() == phase::FAILED || has_earlier_undo) && !is_undone)
+      return "has not undone the step " + name;
+    if (is_undone && step.getAwaited() > 0)
+      return "has undone the step " + name + " before its answers";
+    has_earlier_undo |= is_undone || step.getStatus() == status::UNDOING;
+  }
+  return std::nullopt;
+}
+
+/// Returns true if `change` stores the reply to the open request `name`, whose record is `open`.
+bool is_reply_to(const record_change& change, std::string_view name,
+                 message::StoredMessage::Reader open) {
+  const auto hidden = entities::hidden_key::parse(change.key);
+  if (!hidden || !change.value) return false;
+  if (hidden->section == entities::section::reply) return hidden->name == name;
+  if (hidden->section != entities::section::message || !open.getWantsAnswer()) return false;
+  const entities::stored_message sent{*change.value};
+  return sent->getAnswer().isReply() && sent->getType() == open.getType() &&
+         text_of(sent->getReceiver().getKey()) == text_of(open.getSender().getKey());
+}
+
+}  // namespace
+
+void message_checker::check_open_requests(const commit_event& event) {
+  using entities::section;
+  for (const auto& change : event.changes) {
+    const auto hidden = entities::hidden_key::parse(change.key);
+    if (!hidden || violation_) continue;
+    const auto request_key =
+        entities::hidden_key{hidden->partition, section::request, hidden->name}.stored();
+    if (hidden->section == section::reply && change.value && event.records.get(request_key))
+      violation_ = "the request " + quote_key(hidden->name) + " is still open after its reply";
+    const auto known = open_requests_.find({std::string{event.service}, request_key});
+    if (hidden->section != section::request || change.value || known == open_requests_.end())
+      continue;
+    const entities::stored_message open{known->second};
+    if ((open->getWantsAnswer() || open->getRequest().hasCaller()) &&
+        std::ranges::none_of(event.changes, [&](const auto& each) {
+          return is_reply_to(each, hidden->name, *open);
+        }))
+      violation_ = "the request " + quote_key(hidden->name) + " has ended without a reply";
+  }
+}
+
 void message_checker::observe(const commit_event& event) {
   const auto& owner = *event.node.entity_host->find_service(event.service);
   if (owner.is_multi_writer || !owner.has_entities()) return;
   for (const auto& change : event.changes)
     if (change.value) observe_record(event, change.key, *change.value);
+  if (!event.records.get(restore_marker_key)) check_open_requests(event);
   if (!event.is_reset) return;
   // A replica does not report the entries that it replays after a snapshot.
   std::uint32_t cursor = 0;
@@ -32,6 +89,12 @@ void message_checker::observe_record(const commit_event& event, std::string_view
   const auto hidden = entities::hidden_key::parse(key);
   if (!hidden || violation_) return;
   const auto part = hidden->section;
+  if (part == section::request)
+    open_requests_[{std::string{event.service}, std::string{key}}] = value;
+  if (part == section::summary)
+    if (const auto wrong =
+            find_flow_violation(entities::stored_record<message::EntitySummary>(value)->getFlow()))
+      violation_ = "the entity " + quote_key(hidden->name) + " " + *wrong;
   if (part != section::tail && part != section::head && part != section::inbox) return;
   const auto other = entities::channel_name::parse(hidden->name);
   const auto* other_service = event.node.entity_host->find_service(other.service);

@@ -32,6 +32,9 @@ class probed_message {
   /// Discards the response handler, so that respond() throws.
   void close() { on_response_ = nullptr; }
 
+  /// Reports a failed attempt of an effect. Set only in `alone`.
+  std::function<void(const std::string& text)> on_failure;
+
  private:
   capnp::StructSchema type_;
   capnp::MallocMessageBuilder body_{64};

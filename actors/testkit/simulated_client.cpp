@@ -156,6 +156,8 @@ void simulated_client::start_watch(std::shared_ptr<detail::watch_state> watch) {
 
 std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     std::span<const request_builder> builders, const submit_options& options) {
+  if (options.on_behalf_of)
+    throw std::invalid_argument{"only a request to an entity has a caller; omit on_behalf_of"};
   std::vector<std::shared_ptr<detail::call_state>> calls(builders.size());
   for (auto& each : calls) each = make_call();
   if (!node_.running() || builders.empty()) return calls;

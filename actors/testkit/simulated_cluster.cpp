@@ -9,6 +9,7 @@
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
+#include "runtime/ports/http_transport.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -33,6 +34,20 @@ std::vector<std::string> node_names(std::size_t count) {
     result.push_back((i < letters ? "" : "z") +
                      std::string(1, static_cast<char>('a' + i % letters)));
   return result;
+}
+
+/// Returns a transport that calls `options.answer_http`, or null if that function is not set.
+std::shared_ptr<http_transport> simulated_http(const cluster_options& options) {
+  struct scripted_transport final : http_transport {
+    http::response exchange(const http::request& request, std::stop_token) override {
+      return answer(request);
+    }
+    decltype(cluster_options::answer_http) answer;
+  };
+  if (!options.answer_http) return nullptr;
+  const auto created = std::make_shared<scripted_transport>();
+  created->answer = options.answer_http;
+  return created;
 }
 
 std::string first_service(const app& application) {
@@ -184,7 +199,8 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
       sim_({.nodes = node_names(options.nodes),
             .seed = options.seed,
             .timing = options.timing,
-            .restart_delay = options.restart_delay},
+            .restart_delay = options.restart_delay,
+            .http = simulated_http(options)},
            program),
       plan_(fault_plan_of(options)),
       replication_(options.replication),

@@ -20,8 +20,14 @@ struct Account { balance @0 :Int64; }
 
 # To an auction.
 struct Open { lastsMs @0 :UInt32; }
-struct Bid { bidder @0 :Text; amount @1 :Int64; }
+struct Bid { amount @0 :Int64; }  # The bidder is the caller.
 struct Close {}
+
+# To the catalog.
+struct Catalog {}
+struct Listing { lot @0 :Text; endsMs @1 :Int64; }  # Also a row of the catalog.
+struct Latest {}
+struct Listings { lots @0 :List(Listing); }
 
 # To an account.
 struct Deposit { amount @0 :Int64; }

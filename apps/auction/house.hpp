@@ -43,6 +43,23 @@ struct gateway : us::effect {
   }
 };
 
+/// An index of the lots by their deadline. The only key is "all".
+struct catalog : us::entity<Catalog> {
+  using tables = us::list<us::table<Listing, "lots">>;
+  using requests = us::list<Latest>;
+  using messages = us::list<Listing>;
+
+  void on(Listing::Reader in) {
+    auto row = rows<Listing>().edit(us::key(in.getEndsMs(), in.getLot()));
+    row.setLot(in.getLot());
+    row.setEndsMs(in.getEndsMs());
+  }
+  void on(Latest::Reader, Listings::Builder out) const {
+    const auto page = rows<Listing>().before("", 20);
+    page.copy_to(out.initLots(page.size()));
+  }
+};
+
 /// The sale of one lot. The key is the lot's name.
 struct auction : us::entity<Auction> {
   using requests = us::list<Open, Bid>;
@@ -51,18 +68,21 @@ struct auction : us::entity<Auction> {
 
   void on(Open::Reader open) {
     if (exists()) throw us::rejected{"the lot already exists"};
+    if (key().size() > 256) throw us::rejected{"the lot's name must have at most 256 bytes"};
     if (open.getLastsMs() == 0) throw us::rejected{"the duration must be positive"};
     edit().setEndsMs(now_ms() + open.getLastsMs());
     timer<Close>(read().getEndsMs());  // A durable timer, which survives crashes.
+    auto listing = send<Listing>(us::ref<catalog>{"all"});
+    listing.setLot(key());
+    listing.setEndsMs(read().getEndsMs());
   }
   void on(Bid::Reader bid) {
-    if (bid.getBidder().size() == 0 || bid.getBidder().size() > 64)
-      throw us::rejected{"the bidder's name must have 1 to 64 bytes"};
+    if (caller().name.empty()) throw us::forbidden{"a bid needs a caller; log in"};
     // A timer can fire late, so the deadline decides, not the phase.
     if (now_ms() >= read().getEndsMs()) throw us::rejected{"the lot is not open"};
     if (bid.getAmount() <= read().getPrice()) throw us::rejected{"the bid is too low"};
     edit().setPrice(bid.getAmount());
-    edit().setLeader(bid.getBidder());
+    edit().setLeader(caller().name);  // Nobody can bid with the money of another user.
   }
   void on(Close::Reader) {
     edit().setPhase(read().hasLeader() ? Phase::CLOSED : Phase::UNSOLD);
@@ -79,6 +99,7 @@ struct auction : us::entity<Auction> {
 inline us::service house() {
   us::service service{"house"};
   service.add<auction>("auction").add<account>("account").add<gateway>("gateway");
+  service.add<catalog>("catalog");
   return service;
 }
 

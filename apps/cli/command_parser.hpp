@@ -101,6 +101,10 @@ class command_parser {
         ->add_option("--prefix", options.prefixes,
                      "add, set: limit the user to keys with this prefix")
         ->allow_extra_args(false);
+    command->add_option("--group", options.groups, "add, set: a group that handlers see")
+        ->allow_extra_args(false);
+    command->add_flag("--impersonate", options.may_impersonate,
+                      "add, set: allow the user to act for any end user and group");
     command->add_option("--file", options.file, "Use only this users file");
     command->add_flag("--force", options.force, "Allow removing the last operator");
     command->footer(

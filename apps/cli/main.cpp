@@ -11,6 +11,7 @@
 #include "apps/cli/launcher/descriptors.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/server_screen.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
@@ -39,6 +40,7 @@ struct cli_options {
   std::string data;  ///< The data directory of a stopped node, for `settings` and `users`.
   lead_options lead;
   dead_letters_options dead_letters;
+  entities_options entities;
   backup_command_options backup;
   restore_command_options restore;
   call_options call;
@@ -61,6 +63,17 @@ config_schema config_language_of(const app& application) {
     language.singletons.push_back(singleton.name);
   language.tables = application.config_tables;
   language.read_tables = application.read_config;
+  return language;
+}
+
+/// Returns the language for the start of a node, which also refuses incompatible stored types.
+config_schema node_language_of(const app& application, const run_options& options) {
+  auto language = config_language_of(application);
+  language.check_schemas = [own = describe_stored_types(application.services, application.version),
+                            accepted = options.accepted_schema_change](std::string_view catalog) {
+    const auto checked = check_schemas(catalog, own, accepted);
+    return checked ? status{done{}} : checked.error();
+  };
   return language;
 }
 
@@ -141,11 +154,12 @@ void add_process_options(CLI::App* run, run_options& options) {
 /// Joins a cluster if necessary, and runs the node with the cluster's settings.
 int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
-  const auto config = join_cluster(cli.run.node, cli.join, config_language_of(application));
+  auto config = join_cluster(cli.run.node, cli.join, node_language_of(application, cli.run));
   if (!config)
     return report_failure(config.error().text,
                           config.error().code == errc::invalid_config ? exit_usage : exit_failed);
   validate_entities(application, *config);
+  config->accepted_schema_change = cli.run.accepted_schema_change;
   cli.run.log = parser.logging(severity::info);
   return run_nodes(make_app, *config, cli.run);
 }
@@ -290,6 +304,40 @@ void add_dead_letters_command(command_parser& parser, dead_letters_options& opti
       "letter stays. `resume` restarts the periodic tasks that were parked after two crashes.");
 }
 
+void add_entities_commands(command_parser& parser, entities_options& options) {
+  auto* command = parser.add_command(
+      "entities", "List or inspect entities, or send a message to all of a type");
+  command->add_option("ACTION", options.action, "list, inspect, send or cancel")
+      ->required()
+      ->check(CLI::IsMember({"list", "inspect", "send", "cancel"}));
+  command->add_option("WORDS", options.words, "[SERVICE] ENTITY, and the arguments of the action");
+  command->add_option("--prefix", options.prefix, "list: only the keys with this prefix");
+  command->add_option("--stuck", options.stuck,
+                      "list: only entities with unfinished work of this age, such as 5m");
+  command->add_flag("--all", options.all, "send: confirms that every entity gets the message");
+  command->add_option("--rate", options.rate, "send: messages per second")->capture_default_str();
+  command->add_option("--id", options.id,
+                      "send: names the broadcast, so that a repeated command only follows it");
+  command->add_flag("--json", options.json, "list, inspect: print JSON");
+  command->footer(
+      "  entities list ENTITY\n  entities inspect ENTITY KEY\n"
+      "  entities send ENTITY MESSAGE [JSON] --all\n  entities cancel ID\n"
+      "The cluster continues a broadcast after a failover, and after the command has ended.");
+
+  command = parser.add_command("pending", "List or park pending messages, timers and effects");
+  command->add_option("ACTION", options.action, "list, park or unpark")
+      ->check(CLI::IsMember({"list", "park", "unpark"}))
+      ->capture_default_str();
+  command->add_option("WORDS", options.words, "[SERVICE] RECEIVER [TYPE]");
+  command->add_option("--key", options.key,
+                      "Only work for this entity, or the effects that it has sent");
+  command->add_flag("--discard", options.discard, "park: leave no dead letters");
+  command->add_flag("--json", options.json, "list: print JSON, including the messages");
+  command->footer(
+      "RECEIVER is an entity type or an effect. Without it, list prints the totals and the rules.\n"
+      "Parked work becomes a dead letter, or a rejection if its sender awaits an answer.");
+}
+
 void add_backup_commands(command_parser& parser, cli_options& cli) {
   auto* save = parser.add_command("backup", "Write the data of the running cluster to one file");
   save->add_option("--to", cli.backup.to, "The file to write, or - for the standard output")
@@ -333,6 +381,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   add_nodes_command(parser, cli.nodes, cli.token);
   add_recover_command(parser, cli.recover);
   add_dead_letters_command(parser, cli.dead_letters);
+  add_entities_commands(parser, cli.entities);
   add_backup_commands(parser, cli);
 
   auto* lead = parser.add_command("lead", "Transfer leadership to another node");
@@ -358,16 +407,25 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
                    "Lets the contacted node serve a read-only request, with a maximum staleness "
                    "(such as 50ms or 2s) or with any staleness (local); "
                    "default: linearizable");
+  auto* as = call->add_option("--as", cli.call.caller,
+                              "Act for this end user, whom an entity sees as the caller");
+  call->add_option("--group", cli.call.groups, "A group of the end user")
+      ->allow_extra_args(false)
+      ->needs(as);
   call->add_option("REQUEST", cli.call_args,
                    "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON")
       ->required()
       ->expected(2, 5);
   call->footer(call_help_text(application));
   for (const auto* each : {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters",
-                           "losses", "settings", "users"})
+                           "entities", "pending", "losses", "settings", "users"})
     parser.find_command(each)->add_option(
         "--admin", cli.admin,
         "The admin address of any node, HOST:PORT. Needs no configuration file");
+  for (const auto* each : {"run", "cluster"})
+    parser.find_command(each)->add_option(
+        "--accept-schema-change", cli.run.accepted_schema_change,
+        "Start despite the incompatible change of stored types with this id");
 }
 
 /// Runs `run` or `cluster`, which use the data directories of the file's nodes.
@@ -376,11 +434,12 @@ int use_local_nodes(const command_parser& parser, cli_options& cli, const app& a
   // A signal must wait for the nodes' own queue while the other nodes are asked for the view.
   if (parser.is_selected("run")) (void)signal_queue{};
   const auto& name = cli.run.node;
-  auto config = configure_from_file(parser.config_file(), config_language_of(application),
+  auto config = configure_from_file(parser.config_file(), node_language_of(application, cli.run),
                                     name.empty() ? local_nodes{} : local_nodes{name},
                                     parser.is_selected("run"));
   if (!config) return usage_error(config.error().text);
   validate_entities(application, *config);
+  config->accepted_schema_change = cli.run.accepted_schema_change;
   if (parser.is_selected("cluster")) return run_cluster(*config, parser.logging(severity::warning));
   cli.run.log = parser.logging(severity::info);
   return run_nodes(make_app, *config, cli.run);
@@ -432,6 +491,8 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
   if (parser.is_selected("backup")) return run_backup_command(config, cli.backup);
   if (parser.is_selected("restore")) return run_restore_command(application, &config, cli.restore);
   if (parser.is_selected("lead")) return transfer_leadership(*found, cli.lead);
+  if (parser.is_selected("entities") || parser.is_selected("pending"))
+    return run_entities_command(application, config, cli.entities, parser.is_selected("pending"));
   if (parser.is_selected("dead-letters"))
     return run_dead_letters_command(application, config, cli.dead_letters);
   return call_service(application, config, cli.call, cli.call_args);

@@ -163,6 +163,23 @@ struct versioned_text {
   friend bool operator==(const versioned_text&, const versioned_text&) = default;
 };
 
+/// Immutable bytes that the copies of a view share.
+class shared_bytes {
+ public:
+  shared_bytes() = default;
+  explicit shared_bytes(std::string bytes)
+      : bytes_(std::make_shared<const std::string>(std::move(bytes))) {}
+
+  std::string_view get() const { return bytes_ ? *bytes_ : std::string_view{}; }
+
+  friend bool operator==(const shared_bytes& a, const shared_bytes& b) {
+    return a.bytes_ == b.bytes_ || a.get() == b.get();
+  }
+
+ private:
+  std::shared_ptr<const std::string> bytes_;
+};
+
 /// One version of the cluster's nodes and of the assignment of partitions to nodes.
 struct cluster_view {
   /// The assignments of one service, singleton or group of virtual addresses.
@@ -211,6 +228,9 @@ struct cluster_view {
   /// down, and that c is then stolen. The cluster has never seen the new key, so `revoked_keys`
   /// lacks it.
   std::map<std::string, std::int64_t> revoked_names = {};
+  /// The layouts in which the program's versions store data, as written by encode_catalog()
+  /// (schema_catalog.hpp). May be empty.
+  shared_bytes schemas = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;

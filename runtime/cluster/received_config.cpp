@@ -112,6 +112,8 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
 
 result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
                                        const config_schema& schema) {
+  if (schema.check_schemas)
+    if (const auto valid = schema.check_schemas(view.schemas.get()); !valid) return valid.error();
   try {
     const auto settings = with_new_groups(view, own.file_settings, schema);
     auto table = toml::parse(settings);

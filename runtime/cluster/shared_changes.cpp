@@ -20,7 +20,8 @@ user_table users_or_none(const std::string& text) {
 std::string describe_rights(const user& entry) {
   std::string text = name_of(entry.role);
   for (const auto& each : entry.prefixes) text += "+prefix:" + escape_key(each);
-  return text;
+  for (const auto& each : entry.groups) text += "+group:" + escape_key(each);
+  return entry.may_impersonate ? text + "+impersonate" : text;
 }
 
 }  // namespace
@@ -32,7 +33,8 @@ std::string describe_users_change(const std::string& before_text, const std::str
     if (!after.users().contains(name)) words.push_back("remove:" + name);
   for (const auto& [name, entry] : after.users()) {
     const auto* known = before.find({name});
-    if (known == nullptr || known->role != entry.role || known->prefixes != entry.prefixes)
+    if (known == nullptr || known->role != entry.role || known->prefixes != entry.prefixes ||
+        known->groups != entry.groups || known->may_impersonate != entry.may_impersonate)
       words.push_back((known == nullptr ? "add:" : "set:") + name + ":" + describe_rights(entry));
     if (known == nullptr || known->secret_hashes == entry.secret_hashes) continue;
     const bool has_new_secret = std::ranges::any_of(entry.secret_hashes, [known](const auto& hash) {

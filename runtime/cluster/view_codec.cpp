@@ -94,7 +94,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .users = read_text(from.getUsers()),
                     .revoked_keys = read_names(from.getRevokedKeys()),
                     .authority_id = from.getAuthorityId(),
-                    .are_moves_paused = from.getAreMovesPaused()};
+                    .are_moves_paused = from.getAreMovesPaused(),
+                    .schemas = shared_bytes{view_string(from.getSchemas())}};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
@@ -246,6 +247,7 @@ std::string encode_view(const cluster_view& view) {
   }
   to.setAuthorityId(view.authority_id);
   to.setAreMovesPaused(view.are_moves_paused);
+  to.setSchemas(view_data(view.schemas.get()));
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return view_string(out.getArray());

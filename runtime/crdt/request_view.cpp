@@ -43,7 +43,7 @@ const merge_plans& request_view::no_plans() {
 }
 
 void request_view::reset() {
-  reset_read_only();
+  reset_flags();
   write_set_.reset();
   if (!read_bases_.empty()) read_bases_.clear();
   retained_.clear();

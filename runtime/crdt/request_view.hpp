@@ -45,6 +45,9 @@ class request_view : public request_view_base {
   /// is_awaiting_increments() and is_awaiting_renewals() of single_value_record.
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) override;
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return write_set_.ordered_keys(records_, range, count_max);
+  }
   /// Returns a revision that changes when the record changes. For an existing record, all replicas
   /// that return the same version return the same revision. Returns 0 if this request has changed
   /// the record.
@@ -62,7 +65,8 @@ class request_view : public request_view_base {
   /// `reusable`.
   std::vector<change> changes(const dot& entry_id, std::vector<change> reusable = {}) const;
   bool has_changes() const { return !write_set_.empty(); }
-  bool only_erases() const { return write_set_.has_only_deletes(); }
+  /// Returns true if the request may use the reserves of memory and disk.
+  bool counts_as_delete() const { return uses_reserve() || write_set_.has_only_deletes(); }
   std::size_t bytes() const;  ///< Returns the size of the buffered changes in bytes.
   bool adds_data() const;     ///< See request_changes::adds_data().
   /// Returns true if a buffered write stores a record in a slot that has more than `bytes`. See

@@ -90,6 +90,9 @@ class sibling_store {
       visit(key, decode_summary(bytes));
     });
   }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) const {
+    return state_->ordered_keys(range, count_max);
+  }
   std::shared_ptr<const void> release_cleared() { return state_->release_cleared(); }
 
   // -- garbage collection of the writer table during a snapshot scan, which starts at slot 0

@@ -1,6 +1,8 @@
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/inspection.hpp"
+#include "runtime/entity/node_environment.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -34,7 +36,8 @@ class outbox_step {
         view_(view),
         partition_(view.partition().index),
         reply_(reply),
-        dispatcher_(host, owner, view),
+        environment_(host, owner, partition_),
+        dispatcher_(environment_, view),
         outbox_(dispatcher_.hidden_records()) {}
 
   void execute(OutboxRequest::Reader request) {
@@ -53,19 +56,23 @@ class outbox_step {
       case OutboxRequest::DELIVER: deliver(request.getDeliver()); break;
       case OutboxRequest::FIRE_TIMERS: fire_timers(request.getFireTimers()); break;
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
-      case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
+      case OutboxRequest::FINISH_EFFECT:
+        dispatcher_.finish_effect(request.getFinishEffect());
+        break;
+      case OutboxRequest::FAIL_EFFECT: dispatcher_.fail_effect(request.getFailEffect()); break;
       case OutboxRequest::BARRIER: write_barrier(); break;
       case OutboxRequest::LIST_DEAD_LETTERS:
         list_dead_letters(request.getListDeadLetters().cStr());
         break;
       case OutboxRequest::REPLAY_DEAD_LETTER: replay(request.getReplayDeadLetter().cStr()); break;
       case OutboxRequest::DISCARD_DEAD_LETTER:
-        take_dead_letter(request.getDiscardDeadLetter().cStr());
+        discard(request.getDiscardDeadLetter().cStr());
         break;
       case OutboxRequest::PAUSE_DELIVERY: pause_delivery(request.getPauseDelivery()); break;
       case OutboxRequest::RESUME_DELIVERY: resume_delivery(request.getResumeDelivery()); break;
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
+    dispatcher_.finish();
     report_events();
   }
 
@@ -177,7 +184,7 @@ class outbox_step {
                     to, number, last, from, number > last ? to : from));
   }
 
-  /// Fires the timers that are due. Erasing a timer and running its handler are one log entry.
+  /// Fires the timers and jobs that are due.
   void fire_timers(capnp::List<capnp::Data>::Reader names) {
     if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
     if (is_budget_exhausted()) return postpone();
@@ -185,22 +192,14 @@ class outbox_step {
     std::vector<record_bytes> waiting;
     for (const auto each : names) {
       if (must_yield(slice)) break;
-      const auto name = text_of(each);
-      const auto stored = outbox_.get(section::timer, name);
-      if (!stored) continue;
-      const std::string bytes{*stored};  // The handler may replace the record.
-      const stored_message timer{bytes};
-      if (timer->getDueMillis() > view_.now_ms() && !mutant(bug::timer_fires_early)) continue;
-      const auto work =
-          key_hash(fmt::format("{}/{}/{}", owner_.name(), timer->getCreatedMillis(), name));
-      if (const auto reason = dispatcher_.reason_to_wait(work, *timer); !reason.empty()) {
-        reply_.setBlocked(reason);
-        waiting.emplace_back(name);
-        continue;
+      const auto obstacle = dispatcher_.fire(text_of(each));
+      if (!obstacle) continue;
+      if (obstacle->empty()) {
+        reply_.setTotal(reply_.getTotal() + 1);
+      } else {
+        reply_.setBlocked(*obstacle);
+        waiting.emplace_back(text_of(each));
       }
-      if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(section::timer, name);
-      dispatcher_.handle(work, *timer);
-      reply_.setTotal(reply_.getTotal() + 1);
     }
     set_records(reply_, waiting);
   }
@@ -217,21 +216,6 @@ class outbox_step {
       bytes += found.back()->size();
     }
     set_records(reply_, found);
-  }
-
-  /// Erases the effect's record, so that only the first completion counts.
-  void finish_effect(OutboxRequest::FinishEffect::Reader result) {
-    const auto name = text_of(result.getKey());
-    const stored_message pending{outbox_.get(section::effect, name)};
-    if (!pending.exists()) return;
-    const auto work = effect_work(owner_, partition_, name);
-    if (result.getHasCrashed())
-      dispatcher_.park(work, *pending);
-    else if (result.hasReply())
-      dispatcher_.succeed(*pending, result.getReplyType(), text_of(result.getReply()));
-    else
-      dispatcher_.fail(work, *pending, result.getFailure().cStr());
-    outbox_.erase(section::effect, name);
   }
 
   void list_dead_letters(std::string_view after) {
@@ -278,6 +262,11 @@ class outbox_step {
     dispatcher_.replay(*stored_message{bytes});
   }
 
+  void discard(std::string_view id) {
+    const auto bytes = take_dead_letter(id);
+    dispatcher_.discard(*stored_message{bytes});
+  }
+
   void report_events() {
     events_.resize(std::min(events_.size(), events_per_reply_max));
     const auto& letters = dispatcher_.events();
@@ -296,10 +285,19 @@ class outbox_step {
   record_view& view_;
   std::uint32_t partition_;
   OutboxReply::Builder reply_;
+  node_environment environment_;
   dispatcher dispatcher_;
   outbox& outbox_;
   std::vector<std::string> events_;
 };
+
+/// Returns true if `request` is of a kind that a watch repeats.
+bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
+  if (request.getType() == 0 || request.hasResume()) return true;
+  const auto* entity = owner.find(request.getEntity().cStr());
+  const auto* handler = entity == nullptr ? nullptr : entity->find(request.getType());
+  return handler != nullptr && handler->is_read_only;
+}
 
 template <class Request, class Run, class KeysOf>
 service::request_type builtin_request(const char* label, Run run, KeysOf keys_of) {
@@ -333,13 +331,25 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
   requests.push_back(builtin_request<message::Invoke>(
       "the call of an entity",
       [host, &owner](record_view& view, auto request, auto& reply) {
-        dispatcher{*host, owner, view}.invoke(request, reply);
+        const auto partition = view.partition().index;
+        if (owner.is_watched)
+          owner.index.with(
+              partition, [&](partition_work& work) { work.read_count += is_read(owner, request); });
+        node_environment environment{*host, owner, partition};
+        dispatcher{environment, view}.invoke(request, reply);
       },
       [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
   requests.push_back(builtin_request<OutboxRequest>(
       "the delivery of messages",
       [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
         outbox_step{*host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+      },
+      [](auto request) { return key_set{.partition = request.getPartition()}; }));
+  requests.push_back(builtin_request<message::OperatorRequest>(
+      "the request of an operator",
+      [host, &owner](record_view& view, auto request, capnp::MessageBuilder& reply) {
+        execute_operator_request(*host, owner, view, request,
+                                 reply.initRoot<message::OperatorReply>());
       },
       [](auto request) { return key_set{.partition = request.getPartition()}; }));
   for (auto& each : requests)
@@ -352,17 +362,23 @@ work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::s
   return key_hash(fmt::format("{}/{}/{}", owner.name(), partition, name));
 }
 
-std::shared_ptr<capnp::MessageBuilder> make_invoke(const std::string& entity, std::string_view key,
-                                                   std::uint64_t type,
-                                                   capnp::AnyPointer::Reader body) {
-  const auto words =
-      32 + (entity.size() + key.size()) / sizeof(capnp::word) + body.targetSize().wordCount;
+std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts) {
+  const auto words = 40 + (parts.entity.size() + parts.key.size()) / sizeof(capnp::word) +
+                     parts.body.targetSize().wordCount;
   auto built = std::make_shared<capnp::MallocMessageBuilder>(static_cast<unsigned>(words));
   auto request = built->initRoot<message::Invoke>();
-  request.setEntity(entity);
-  request.setKey(data_of(key));
-  request.setType(type);
-  request.getBody().set(body);
+  request.setEntity(std::string{parts.entity});
+  request.setKey(data_of(parts.key));
+  request.setType(parts.type);
+  request.getBody().set(parts.body);
+  request.setAcceptsLateReply(parts.accepts_late_reply);
+  request.setIdempotencyKey(parts.idempotency_key);
+  if (!parts.resume.empty()) request.setResume(std::string{parts.resume});
+  if (!parts.user.empty()) request.getCaller().setUser(std::string{parts.user});
+  if (parts.caller == nullptr || parts.caller->name.empty()) return built;
+  request.getCaller().setName(parts.caller->name);
+  auto groups = request.getCaller().initGroups(static_cast<unsigned>(parts.caller->groups.size()));
+  for (unsigned i = 0; i < groups.size(); ++i) groups.set(i, parts.caller->groups[i]);
   return built;
 }
 

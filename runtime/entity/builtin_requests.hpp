@@ -1,10 +1,12 @@
 #pragma once
 /// The requests that the framework adds to a service with entities: message::Invoke, which calls or
 /// reads an entity, and message::OutboxRequest, with which the relay moves messages, fires timers
-/// and completes effects. Each is an ordinary request, so every replication pattern executes it
-/// with its usual quorums. Every OutboxRequest is safe to repeat and safe to send from any node.
+/// and completes effects. inspection.hpp has a third request, for operators. Each is an ordinary
+/// request, so every replication pattern executes it with its usual quorums. Every OutboxRequest is
+/// safe to repeat and safe to send from any node.
 
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/service/principal.hpp"
 
 #include <memory>
 
@@ -32,9 +34,19 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
 /// Returns the work id of the pending effect `name` in `partition` of `owner`.
 work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::string_view name);
 
-/// Builds an Invoke request. `body` is a null pointer, and `type` is 0, for a read of the state.
-std::shared_ptr<capnp::MessageBuilder> make_invoke(const std::string& entity, std::string_view key,
-                                                   std::uint64_t type = 0,
-                                                   capnp::AnyPointer::Reader body = {});
+/// The fields of a message::Invoke.
+struct invoke_parts {
+  std::string_view entity;
+  std::string_view key;
+  std::uint64_t type = 0;  ///< 0 for a read of the state.
+  capnp::AnyPointer::Reader body = {};
+  std::string_view user = {};         ///< The authenticated user.
+  const principal* caller = nullptr;  ///< Null for an anonymous client or the program itself.
+  bool accepts_late_reply = false;
+  std::uint64_t idempotency_key = 0;
+  std::string_view resume = {};
+};
+
+std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts);
 
 }  // namespace understudy::entities

@@ -1,11 +1,22 @@
 #include "runtime/entity/call_transport.hpp"
 
 #include <understudy/record.hpp>
+#include <understudy/service.hpp>
 
+#include <algorithm>
+#include <cctype>
 #include <stdexcept>
 #include <utility>
 
 namespace understudy::detail {
+
+void check_request_id(std::string_view id) {
+  const auto is_valid = [](unsigned char c) { return c < 128 && std::isalnum(c) != 0; };
+  if (id.empty() || id.size() > 32 || !std::ranges::all_of(id, is_valid))
+    throw rejected{
+        "the id of an open request has 1 to 32 letters and digits; pass the id of an "
+        "accepted call"};
+}
 
 void call_state::complete(call_outcome result) {
   std::unique_lock lock{mutex_};
@@ -47,9 +58,14 @@ capnp::AnyPointer::Reader call_state::reply() {
 void watch_state::deliver(std::string_view bytes, bool is_stale) const {
   const std::lock_guard lock{delivery_mutex};
   if (is_cancelled) return;
-  if (bytes.empty()) return notify({}, is_stale);
+  if (bytes.empty()) return notify({}, is_stale, nullptr);
   capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
-  notify(reader.getRoot<capnp::AnyPointer>(), is_stale);
+  notify(reader.getRoot<capnp::AnyPointer>(), is_stale, nullptr);
+}
+
+void watch_state::end(const call_outcome& rejection) {
+  const std::lock_guard lock{delivery_mutex};
+  if (!is_cancelled.exchange(true)) notify({}, /*is_stale=*/true, &rejection);
 }
 
 void watch_state::cancel() {

@@ -40,7 +40,12 @@ struct call_request {
   std::shared_ptr<capnp::MessageBuilder> body = {};  ///< Null to read the state of an entity.
   capnp::StructSchema reply = {};
   submit_options options = {};
+  /// If set, the call runs no handler, and waits for the reply to the open request with this id.
+  std::optional<std::string> resume = {};
 };
+
+/// Throws `rejected` unless `id` has the form of an open request's id.
+void check_request_id(std::string_view id);
 
 /// The state that all copies of a call_result share. Thread-safe.
 class call_state {
@@ -69,17 +74,20 @@ class call_state {
   std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
 };
 
-/// One watch of an entity.
+/// One watch of an entity's state or of a query.
 struct watch_state {
-  call_address of;
-  capnp::StructSchema schema;  ///< The schema of the entity's state.
-  /// Runs the user's callback. `state` is a null pointer if the entity does not exist.
-  std::function<void(capnp::AnyPointer::Reader state, bool is_stale)> notify;
+  call_request read;  ///< The read that the watch repeats.
+  /// Runs the user's callback. `state` is a null pointer if the entity does not exist. `ending` is
+  /// null unless the watch has ended.
+  std::function<void(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending)>
+      notify;
   std::atomic<bool> is_cancelled{false};
 
   /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
   /// mean that the entity does not exist.
   void deliver(std::string_view bytes, bool is_stale) const;
+  /// Cancels the watch, and calls `notify` for the last time, with the rejection of the query.
+  void end(const call_outcome& rejection);
   /// Sets `is_cancelled`, and waits until `notify` has returned if another thread is running it.
   void cancel();
 

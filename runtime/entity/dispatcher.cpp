@@ -1,8 +1,8 @@
 #include "runtime/entity/dispatcher.hpp"
 
-#include "runtime/ensure.hpp"
+#include "runtime/entity/jobs.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/service/record_kinds.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
 #include <fmt/format.h>
@@ -13,66 +13,53 @@ namespace understudy::entities {
 
 namespace {
 
-/// The size to which the text of a rejection is cut in an answer or a dead letter.
-constexpr std::size_t rejection_bytes_max = 1024;
+using message::StoredMessage;
 
-void set_address(message::EntityAddress::Builder address, const std::string& service,
-                 const std::string& name, std::string_view key) {
-  address.setService(service);
-  address.setName(name);
-  address.setKey(data_of(key));
+// The outcomes in the metrics that also select the kind of an answer.
+constexpr std::string_view failed_outcome = "failed";
+constexpr std::string_view abandoned_outcome = "abandoned";
+constexpr std::string_view parked_outcome = "parked";
+
+/// Returns a hash of a call's type and body, which is never 0.
+std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
+  const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
+  return (key_hash({words.asChars().begin(), words.asChars().size()}) ^ request.getType()) | 1;
 }
 
-std::string timer_name(const std::string& entity, std::string_view key,
-                       const detail::outgoing_message& timer) {
-  return fmt::format("{}/{:x}/{}/{}{}", entity, timer.type.getProto().getId(), timer.key.size(),
-                     timer.key, key);
-}
-
-std::string shortened(std::string_view reason) {
-  if (reason.size() <= rejection_bytes_max) return std::string{reason};
-  auto size = rejection_bytes_max;
-  while (size > 0 && (reason[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 sequences whole.
-  return std::string{reason.substr(0, size)} + "...";
+/// Returns true for the answer of a compensation that has not succeeded.
+bool is_failed_undo(StoredMessage::Reader pending) {
+  return pending.getIsUndo() && pending.getAnswer().isRejection();
 }
 
 }  // namespace
 
-/// An outgoing message or timer that has passed all checks.
-struct dispatcher::prepared_message {
-  const detail::outgoing_message& source;
-  located_receiver to;
-  std::string body = {};
-  std::uint32_t partition = 0;  ///< The partition of a receiving entity.
+/// The name of a timer starts with an entity type, and so never with '.'.
+std::string scheduled_name(section part, std::string_view name) {
+  return std::string{part == section::job ? ".j" : part == section::reply ? ".r" : ""}.append(name);
+}
 
-  bool is_timer() const { return source.receiver_class == nullptr; }
-  bool is_effect() const { return source.is_for_effect; }
-  /// Returns `SERVICE/EFFECT` or `SERVICE/PARTITION`.
-  std::string destination() const {
-    return to.service->name() + '/' + (is_effect() ? to.info->name : std::to_string(partition));
-  }
-};
-
-std::string describe(message::EntityAddress::Reader address) {
-  const std::string name = address.getName();
-  return address.getKey().size() == 0 ? name
-                                      : name + "[" + escape_key(text_of(address.getKey())) + "]";
+void dispatcher::finish() {
+  if (is_reclaiming_ && !may_grow_) records_.use_reserve();
 }
 
 // -- Client requests
 
 void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& reply) {
-  const auto* entity = owner_.find(request.getEntity().cStr());
-  if (entity == nullptr || entity->kind != detail::receiver_kind::entity)
-    throw rejected{"service " + owner_.name() + " has no entity type " +
+  const auto* entity = environment_.find_entity(request.getEntity().cStr());
+  if (entity == nullptr)
+    throw rejected{"service " + environment_.service_name() + " has no entity type " +
                    request.getEntity().cStr()};
   const auto key = text_of(request.getKey());
   detail::check_entity_key(key);
+  if (request.hasResume()) {
+    records_.read_only();
+    find_late_reply({request}, request.getResume().cStr(), reply.initRoot<message::LateReply>());
+    return;
+  }
   if (request.getType() == 0) {
     records_.read_only();
-    owner_.index.with(records_.partition().index, [](partition_work& work) { ++work.read_count; });
     const stored_record<capnp::AnyPointer> state{
-        records_.get(stored_entity_key(entity->name, key))};
+        records_.get(kind_prefix(entity->name).append(key))};
     return reply.getRoot<capnp::AnyPointer>().set(*state);
   }
   const auto* handler = entity->find(request.getType());
@@ -81,256 +68,247 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
         fmt::format("{} has no handler for the request type @0x{:x} in this version of the program",
                     entity->name, request.getType())};
   require_known_fields(handler->request, request.getBody());
+  if (handler->has_responder && !request.getAcceptsLateReply())
+    throw unknown_field_error{handler->name() +
+                              " replies later in this version of the program, "
+                              "but not on the node that took the request; finish the upgrade"};
   if (handler->is_read_only) records_.read_only();
-  const work_scope scope{host_.crashes(), 0, handler->label};
-  detail::invocation run{key, records_.now_ms(), request.getBody(), reply};
   try {
-    run_handler({entity, handler}, run, /*is_client_request=*/true);
+    call({entity, handler}, {request}, reply);
   } catch (...) {
-    throw inner_rejection{
-        rejection_from_handler(host_.node(), handler->label, handler->request, request.getBody())};
+    throw inner_rejection{environment_.explain_exception(*handler, request.getBody())};
   }
+  finish();
+}
+
+/// The id of an open request follows from its idempotency key, so a retry finds the request even
+/// after days, when the replicas' reply cache has long forgotten the key.
+void dispatcher::call(const target& to, handler_input input, capnp::MessageBuilder& reply) {
+  const auto request = *input.call;
+  const auto run_with = [&](capnp::MessageBuilder& handler_reply) {
+    detail::invocation run{text_of(request.getKey()), records_.now_ms(), request.getBody(),
+                           handler_reply};
+    return run_handler(to, input, run, 0);
+  };
+  if (!request.getAcceptsLateReply()) return void(run_with(reply));
+  auto late = reply.initRoot<message::LateReply>();
+  if (request.getIdempotencyKey() != 0) {
+    input.request_id = 'k' + sortable_hex(request.getIdempotencyKey());
+    input.fingerprint = fingerprint_of_call(request);
+    if (!mutant(bug::open_request_retry_executed) && find_late_reply(input, input.request_id, late))
+      return;
+  }
+  small_message_builder immediate;
+  const auto result = run_with(immediate);
+  late.setId(result.request_id);
+  if (result.request_id.empty() || result.reply)
+    late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
+  else
+    late.setOpen();
+}
+
+bool dispatcher::find_late_reply(const handler_input& input, std::string_view id,
+                                 message::LateReply::Builder out) const {
+  const auto request = *input.call;
+  const auto name = owner_name(request.getEntity().cStr(), text_of(request.getKey())).append(id);
+  auto bytes = outbox_.get(section::request, name);
+  const stored_message found{bytes ? std::move(bytes) : outbox_.get(section::reply, name)};
+  out.setId(std::string{id});
+  if (!found->getRequest().hasCaller()) return false;
+  const auto owner = found->getRequest().getCaller();
+  const bool is_same =
+      found->getType() == request.getType() && (mutant(bug::reply_shown_to_other_caller) ||
+                                                (owner.getUser() == request.getCaller().getUser() &&
+                                                 owner.getName() == request.getCaller().getName()));
+  if (input.fingerprint != 0 &&
+      (!is_same || input.fingerprint != found->getRequest().getFingerprint()))
+    throw inner_rejection{{message::Reason::MALFORMED,
+                           "a different request was executed under the same Idempotency-Key"}};
+  if (!is_same) return false;
+  found->getAnswer().isReply() ? out.setReply(found->getAnswer().getReply()) : out.setOpen();
+  return true;
 }
 
 // -- Messages and timers
 
-dispatcher::target dispatcher::find_target(message::StoredMessage::Reader pending) const {
-  const auto* entity = owner_.find(pending.getReceiver().getName().cStr());
-  if (entity == nullptr || entity->kind != detail::receiver_kind::entity) return {};
+dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const {
+  const auto* entity = environment_.find_entity(pending.getReceiver().getName().cStr());
+  if (entity == nullptr) return {};
   return {entity, entity->find(pending.getType(), !pending.getAnswer().isNone())};
 }
 
-std::string dispatcher::reason_to_wait(work_id work, message::StoredMessage::Reader pending) const {
-  const auto* handler = find_target(pending).handler;
-  if (handler == nullptr)
-    return fmt::format(
-        "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, or restore "
-        "the handler",
-        describe(pending.getReceiver()), pending.getType(), describe(pending.getSender()));
+std::optional<message::ParkRule::Reader> dispatcher::find_park_rule(StoredMessage::Reader work) {
+  if (!park_rules_) park_rules_.emplace(outbox_.get(section::park, ""));
+  return find_rule(**park_rules_, work);
+}
+
+std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
-  const stored_record<capnp::AnyPointer> body{pending.getBody()};
-  if (const auto unknown = find_unknown_field(handler->request, *body); !unknown.empty())
-    return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
-                       describe(pending.getReceiver()), unknown);
-  if (pending.getWantsAnswer() && host_.find_service(sender.getService().cStr()) == nullptr)
+  const auto receiver = pending.getReceiver();
+  if (pending.getWantsAnswer() && !environment_.partition_of({sender.getService().cStr(), ""}, ""))
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
-  if (host_.verdict(owner_, work) == crash_verdict::wait)
-    return "a message to " + describe(pending.getReceiver()) +
-           " has crashed a node, and will be retried once";
+  if (work != 0 && find_park_rule(pending)) return {};
+  const auto [entity, handler] = find_target(pending);
+  const bool has_steps = entity != nullptr && !entity->steps.empty();
+  if (handler == nullptr &&
+      !(has_steps && kind_of(pending) == work_kind::answer && pending.getStep() != 0))
+    return fmt::format(
+        "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, restore the "
+        "handler, or run `pending park {} @0x{:x}`",
+        describe(receiver), pending.getType(), describe(sender), receiver.getName().cStr(),
+        pending.getType());
+  if (handler != nullptr) {
+    const stored_record<capnp::AnyPointer> body{pending.getBody()};
+    if (const auto unknown = find_unknown_field(handler->request, *body); !unknown.empty())
+      return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
+                         describe(receiver), unknown);
+  }
+  if (has_steps) {
+    const stored_record<message::EntitySummary> summary{
+        outbox_.get(section::summary, owner_name(entity->name, text_of(receiver.getKey())))};
+    if (const auto reason = find_unknown_step(*entity, summary->getFlow()); !reason.empty())
+      return describe(receiver) + " " + reason;
+  }
+  if (environment_.verdict(work) == crash_verdict::wait)
+    return "a message to " + describe(receiver) + " has crashed a node, and will be retried once";
   return {};
 }
 
-void dispatcher::handle(work_id work, message::StoredMessage::Reader pending) {
-  if (host_.verdict(owner_, work) == crash_verdict::park) return park(work, pending);
-  try {
-    const work_scope scope{host_.crashes(), work, find_target(pending).handler->label};
-    run_message(pending);
-  } catch (...) {
-    fail_with_exception(work, pending);
-  }
-}
-
-void dispatcher::fail_with_exception(work_id work, message::StoredMessage::Reader pending) {
-  const auto cause = rejection_from_handler(host_.node(), find_target(pending).handler->label);
-  if (cause.reason != message::Reason::INTERNAL_ERROR) return fail(work, pending, cause.text);
-  // Only operators see a dead letter, whereas the sender may show its answer to a client.
-  if (!pending.getWantsAnswer())
-    return add_dead_letter(work, pending, "internal error: " + rejection_from_exception().text);
-  send_answer(pending, [&](auto sent) {
-    sent.getAnswer().setRejection(cause.text);
-    sent.setHasInternalError(true);
-  });
-}
-
-void dispatcher::replay(message::StoredMessage::Reader letter) {
-  if (!letter.hasEffectId()) {
-    if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
-    const auto* label = find_target(letter).handler->label;
-    const work_scope scope{host_.crashes(), 0, label};
-    try {
-      return run_message(letter);
-    } catch (...) {
-      throw inner_rejection{rejection_from_handler(host_.node(), label)};
-    }
-  }
-  const auto effect = letter.getReceiver();
-  outbox_.start_effect(fmt::format("{}/{}", effect.getService().cStr(), effect.getName().cStr()),
-                       [&](auto sent) {
-                         sent.setSender(letter.getSender());
-                         sent.setReceiver(effect);
-                         sent.setType(letter.getType());
-                         sent.setBody(letter.getBody());
-                         sent.setWantsAnswer(letter.getWantsAnswer());
-                         sent.setEffectId(letter.getEffectId());
-                       });
-}
-
-void dispatcher::run_message(message::StoredMessage::Reader pending) {
+void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
+  if (const auto rule = find_park_rule(pending)) return park(work, pending, *rule);
+  if (environment_.verdict(work) == crash_verdict::park)
+    return add_dead_letter(work, pending, crashed_twice_text);
+  if (is_failed_undo(pending))
+    return fail(work, pending, failed_outcome,
+                fmt::format("the undo of a step has failed, and the flow waits: {}",
+                            pending.getAnswer().getRejection().cStr()));
   const auto to = find_target(pending);
+  try {
+    run_message(to, pending, work);
+  } catch (...) {
+    const auto cause = environment_.explain_exception(
+        to.handler != nullptr
+            ? *to.handler
+            : detail::handler_info{.request = {}, .reply = {}, .label = to.label()},
+        {});
+    if (cause.reason != message::Reason::INTERNAL_ERROR)
+      return fail(work, pending, "rejected", cause.text);
+    // Only operators see a dead letter, whereas the sender may show its answer to a client.
+    fail(work, pending, failed_outcome,
+         pending.getWantsAnswer() ? cause.text
+                                  : "internal error: " + rejection_from_exception().text);
+  }
+}
+
+/// Erasing a timer and running its handler are one log entry.
+std::optional<std::string> dispatcher::fire(std::string_view scheduled) {
+  const auto part = scheduled.starts_with(".j")   ? section::job
+                    : scheduled.starts_with(".r") ? section::reply
+                                                  : section::timer;
+  const auto name = scheduled.substr(part == section::timer ? 0 : 2);
+  const auto stored = outbox_.get(part, name);
+  if (!stored) return std::nullopt;
+  const std::string bytes{*stored};  // The handler may replace the record.
+  const stored_message timer{bytes};
+  if (timer->getDueMillis() > records_.now_ms() && !mutant(bug::timer_fires_early))
+    return std::nullopt;
+  if (part == section::job) {
+    run_job(*this, name, *timer);
+  } else if (part == section::reply) {
+    outbox_.erase(part, name);
+  } else {
+    const auto work = key_hash(
+        fmt::format("{}/{}/{}", environment_.service_name(), timer->getCreatedMillis(), name));
+    if (auto reason = reason_to_wait(work, *timer); !reason.empty()) return reason;
+    if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(part, name);
+    handle(work, *timer);
+  }
+  return "";
+}
+
+void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
   const auto answered = pending.getAnswer();
-  const auto reply_type = to.handler->reply.getProto().getId();
+  const auto empty_type = capnp::typeId<message::Empty>();
+  const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
   // An answer handler that declares no reply type accepts any reply.
-  const bool has_reply = answered.isReply() && reply_type != capnp::typeId<message::Empty>();
+  const bool has_reply = answered.isReply() && reply_type != empty_type;
   if (has_reply && reply_type != pending.getReplyType())
     throw rejected{
         fmt::format("{} expects the reply type {} for {}, but {} replied with another type",
                     to.entity->name, to.handler->reply.getShortDisplayName().cStr(),
                     to.handler->name(), describe(pending.getSender()))};
+  const auto key = text_of(pending.getReceiver().getKey());
+  detail::check_entity_key(key);  // A fan-out takes the keys from rows.
   const stored_record<capnp::AnyPointer> body{pending.getBody()};
   const stored_record<capnp::AnyPointer> answer_reply{
       has_reply ? record_bytes{text_of(answered.getReply())} : std::nullopt};
   small_message_builder reply;
-  detail::invocation run{text_of(pending.getReceiver().getKey()),
-                         records_.now_ms(),
-                         *body,
-                         reply,
-                         {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
-                          answered.isRejection() ? answered.getRejection().cStr() : "",
-                          pending.getHasInternalError()}};
-  run_handler(to, run, /*is_client_request=*/false);
-  if (pending.getWantsAnswer()) succeed(pending, reply_type, to_bytes(reply));
+  detail::invocation run{
+      key,
+      records_.now_ms(),
+      *body,
+      reply,
+      {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
+       answered.isRejection() ? answered.getRejection().cStr() : "", pending.getHasInternalError(),
+       pending.getIsAbandoned(), pending.getName().cStr()}};
+  const auto result = run_handler(to, {.pending = pending}, run, work);
+  environment_.count(kind_of(pending), pending, "done");
+  if (pending.getWantsAnswer() && (result.request_id.empty() || result.reply))
+    succeed(pending, reply_type, result.reply ? *result.reply : to_bytes(reply));
 }
 
-// -- Running one handler
-
-void dispatcher::run_handler(const target& to, detail::invocation& run, bool is_client_request) {
-  const auto stored_key = stored_entity_key(to.entity->name, run.key);
-  const auto stored = records_.get(stored_key);
-  if (stored) run.state.load(*stored);
-  host_.heartbeat().set_current_handler(to.handler->label);
-  request_budget{host_.handler_bytes_max()}.run([&] { to.handler->run(run); });
-
-  auto state = run.state.edited_bytes();
-  detail::check_result_size(*to.handler, run, state ? state->size() : 0,
-                            {host_.message_bytes_max(), host_.handler_bytes_max()});
-  std::vector<prepared_message> prepared;
-  for (const auto& outgoing : run.outgoing) {
-    prepared.push_back(prepare(*to.entity, outgoing));
-    // Messages and answers are never rejected for a backlog. Otherwise two full partitions that
-    // send to each other would deadlock.
-    if (is_client_request) check_backlog(prepared.back());
-  }
-  if (!is_client_request && size_in_bytes(run.reply) > host_.message_bytes_max())
-    throw rejected{fmt::format("the reply to {} exceeds {} bytes", to.handler->label,
-                               host_.message_bytes_max())};
-
-  state_bytes_ += stored_key.size() + (state ? state->size() : 0);
-  if (state && run.state.was_erased())
-    records_.overwrite(stored_key, std::move(*state));
-  else if (state)
-    records_.put(stored_key, std::move(*state));
-  else if (stored && run.state.was_erased())
-    records_.erase(stored_key);
-  for (const auto& each : prepared) store(*to.entity, run.key, each);
-}
-
-dispatcher::prepared_message dispatcher::prepare(const detail::receiver_info& sender,
-                                                 const detail::outgoing_message& outgoing) const {
-  prepared_message prepared{outgoing, {&sender, &owner_}};
-  if (prepared.is_timer()) {
-    detail::check_timer(sender, outgoing);
-  } else {
-    try {
-      prepared.to = host_.locate(outgoing.receiver_class);
-    } catch (const rejected& unregistered) {
-      throw std::logic_error{unregistered.what()};  // A bug of the program, not a business rule.
-    }
-    if (!prepared.is_effect()) {
-      detail::check_entity_key(outgoing.key);
-      prepared.partition =
-          prepared.to.service->partition_of_entity(prepared.to.info->name, outgoing.key);
-    }
-  }
-  if (!outgoing.body) return prepared;
-  prepared.body = to_bytes(*outgoing.body);
-  // A struct that was copied from a newer state could otherwise block the channel forever.
-  const stored_record<capnp::AnyPointer> body{prepared.body};
-  if (const auto unknown = find_unknown_field(outgoing.type, *body); !unknown.empty())
-    throw unknown_field_error{sender.name + " sends a message with " + unknown +
-                              "; upgrade all nodes, or copy only the known fields"};
-  return prepared;
-}
-
-void dispatcher::check_backlog(const prepared_message& prepared) const {
-  if (prepared.is_timer() || mutant(bug::outbox_unbounded)) return;
-  const auto partition = records_.partition();
-  const auto destination = prepared.destination();
-  const auto backlog =
-      owner_.index.backlog_bytes(partition.index, destination, prepared.is_effect());
-  if (backlog >= owner_.definition.outbox_bytes_max())
-    throw overload_error{fmt::format(
-        "the outbox of {} is full: {} bytes of messages are waiting for {}; try again later",
-        group_name(owner_.name(), partition), backlog, destination)};
-}
-
-void dispatcher::store(const detail::receiver_info& sender, std::string_view key,
-                       const prepared_message& prepared) {
-  const auto& source = prepared.source;
-  const auto type = source.type.getProto().getId();
-  const auto fill = [&](message::StoredMessage::Builder sent) {
-    set_address(sent.initSender(), owner_.name(), sender.name, key);
-    set_address(sent.initReceiver(), prepared.to.service->name(), prepared.to.info->name,
-                prepared.is_timer()    ? key
-                : prepared.is_effect() ? std::string_view{}
-                                       : source.key);
-    sent.setType(type);
-    sent.setBody(data_of(prepared.body));
-    sent.setWantsAnswer(!prepared.is_timer() && sender.find(type, /*is_answer=*/true) != nullptr);
-  };
-  if (!prepared.is_timer())
-    return prepared.is_effect()
-               ? outbox_.start_effect(prepared.destination(), fill)
-               : outbox_.send(prepared.to.service->name(), prepared.partition, fill);
-  const auto name = timer_name(sender.name, key, source);
-  if (!source.body) {
-    if (outbox_.get(section::timer, name)) outbox_.erase(section::timer, name);
-    return;
-  }
-  outbox_.put(section::timer, name, serialize<message::StoredMessage>([&](auto timer) {
-                timer.setCreatedMillis(records_.now_ms());
-                timer.setDueMillis(source.due_ms);
-                fill(timer);
+transaction_result dispatcher::run_handler(const target& to, const handler_input& input,
+                                           detail::invocation& run, work_id work) {
+  entity_transaction transaction{environment_, outbox_, *to.entity, input, run};
+  environment_.supervise(work, to.label(), [&] { transaction.run(to.handler); });
+  auto result = transaction.commit();
+  state_bytes_ += result.state_bytes;
+  result.only_deletes ? note_reclaiming() : note_growth();
+  for (const auto& name : result.started_effects) apply_park_rules(name);
+  if (result.log_lines.empty()) return result;
+  for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
+  outbox_.put(section::log, log_token_.node, serialize<message::ChannelPosition>([&](auto token) {
+                token.setNumber(log_token_.number);
+                token.setBytes(log_token_.incarnation);
               }));
+  return result;
 }
 
-// -- Answers and dead letters
+// -- Outcomes
 
-void dispatcher::succeed(message::StoredMessage::Reader pending, std::uint64_t type,
+void dispatcher::succeed(StoredMessage::Reader pending, std::uint64_t type,
                          std::string_view reply) {
-  if (!pending.getWantsAnswer()) return;
-  send_answer(pending, [&](auto sent) {
+  outbox_.answer(pending, [&](auto sent) {
     sent.getAnswer().setReply(data_of(reply));
     sent.setReplyType(type);
   });
 }
 
-void dispatcher::fail(work_id work, message::StoredMessage::Reader pending,
+void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_view outcome,
                       std::string_view reason) {
+  environment_.count(kind_of(pending), pending, outcome);
+  outcome == parked_outcome ? note_reclaiming() : note_growth();
   if (!pending.getWantsAnswer()) return add_dead_letter(work, pending, reason);
-  send_answer(pending, [&](auto sent) { sent.getAnswer().setRejection(shortened(reason)); });
-}
-
-void dispatcher::park(work_id work, message::StoredMessage::Reader pending) {
-  add_dead_letter(work, pending, crashed_twice_text);
-}
-
-void dispatcher::send_answer(message::StoredMessage::Reader pending,
-                             const outbox::message_filler& set_result) {
-  const auto to = pending.getSender();
-  const auto* to_service = host_.find_service(to.getService().cStr());
-  ensure(to_service != nullptr);  // Otherwise the message would wait; see reason_to_wait().
-  const auto partition = to_service->partition_of_entity(to.getName().cStr(), text_of(to.getKey()));
-  outbox_.send(to.getService(), partition, [&](message::StoredMessage::Builder sent) {
-    sent.setSender(pending.getReceiver());
-    sent.setReceiver(to);
-    sent.setType(pending.getType());
-    sent.setBody(pending.getBody());
-    set_result(sent);
+  outbox_.answer(pending, [&](auto sent) {
+    sent.getAnswer().setRejection(shortened(reason));
+    sent.setHasInternalError(outcome == failed_outcome);
+    sent.setIsAbandoned(pending.hasEffectId() &&
+                        (outcome == abandoned_outcome || outcome == parked_outcome));
   });
 }
 
-void dispatcher::add_dead_letter(work_id work, message::StoredMessage::Reader pending,
+/// A flow counts its answers and timers, so these are never dropped without a trace.
+void dispatcher::park(work_id work, StoredMessage::Reader pending, message::ParkRule::Reader rule) {
+  const bool is_awaited = pending.getWantsAnswer() || pending.getStep() != 0;
+  if ((is_awaited && !mutant(bug::parked_sender_not_answered)) ||
+      (!is_awaited && !rule.getDiscards()))
+    return fail(work, pending, parked_outcome, "an operator has parked this work");
+  environment_.count(kind_of(pending), pending, parked_outcome);
+  note_reclaiming();
+}
+
+void dispatcher::add_dead_letter(work_id work, StoredMessage::Reader pending,
                                  std::string_view reason) {
   const auto text = shortened(reason);
   // A replayed effect that fails again gets the same dead letter id.
@@ -340,7 +318,118 @@ void dispatcher::add_dead_letter(work_id work, message::StoredMessage::Reader pe
                            ? "a timer of "
                            : "a message from " + describe(pending.getSender()) + " to ";
   events_.push_back(fmt::format("{}{} became the dead letter {} of {}: {}", subject,
-                                describe(pending.getReceiver()), id, owner_.name(), text));
+                                describe(pending.getReceiver()), id, environment_.service_name(),
+                                text));
+}
+
+// -- Effects
+
+void dispatcher::end_effect(std::string_view name,
+                            kj::FunctionParam<void(StoredMessage::Reader)> conclude) {
+  const auto stored = outbox_.get(section::effect, name);
+  if (!stored) return;
+  const std::string bytes{*stored};
+  const stored_message pending{bytes};
+  conclude(*pending);
+  outbox_.erase_effect(name, *pending);
+}
+
+void dispatcher::finish_effect(message::OutboxRequest::FinishEffect::Reader result) {
+  end_effect(text_of(result.getKey()), [&](StoredMessage::Reader pending) {
+    if (result.getHasCrashed()) return add_dead_letter(0, pending, crashed_twice_text);
+    if (!result.hasReply()) return fail(0, pending, "rejected", result.getFailure().cStr());
+    environment_.count(work_kind::effect, pending, "done");
+    if (pending.getWantsAnswer())
+      succeed(pending, result.getReplyType(), text_of(result.getReply()));
+  });
+}
+
+/// Storing the number of the attempt, instead of adding 1, makes a repeated request harmless.
+void dispatcher::fail_effect(message::OutboxRequest::FailEffect::Reader attempt) {
+  const auto name = text_of(attempt.getKey());
+  const stored_message pending{outbox_.get(section::effect, name)};
+  if (!pending.exists() || attempt.getAttempt() <= pending->getAttempts()) return;
+  const auto is_last =
+      pending->getAttemptsMax() != 0 && attempt.getAttempt() >= pending->getAttemptsMax();
+  if (!is_last) environment_.count(work_kind::effect, *pending, "retried");
+  if (!mutant(bug::attempts_not_committed) || is_last)
+    outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
+                  changed.setAttempts(attempt.getAttempt());
+                  changed.setFailure(shortened(attempt.getFailure().cStr()));
+                  changed.setFailedMillis(records_.now_ms());
+                }));
+  if (is_last)
+    abandon_effect(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
+}
+
+void dispatcher::abandon_effect(std::string_view name, std::string_view reason) {
+  end_effect(name, [&](StoredMessage::Reader pending) {
+    const std::string last_error = pending.getFailure();
+    fail(0, pending, abandoned_outcome,
+         std::string{reason} + (last_error.empty() ? "" : "; the last error was: " + last_error));
+  });
+}
+
+std::size_t dispatcher::apply_park_rules(std::string_view name) {
+  const stored_message effect{outbox_.get(section::effect, name)};
+  if (!effect.exists()) return 0;
+  const auto bytes = effect.bytes().size();
+  if (const auto rule = find_park_rule(*effect))
+    end_effect(name, [&](StoredMessage::Reader pending) { park(0, pending, *rule); });
+  return bytes;
+}
+
+// -- Dead letters
+
+void dispatcher::run_for_operator(const target& to, StoredMessage::Reader letter) {
+  try {
+    run_message(to, letter, 0);
+  } catch (...) {
+    throw inner_rejection{
+        environment_.explain_exception({.request = {}, .reply = {}, .label = to.label()}, {})};
+  }
+}
+
+void dispatcher::replay(StoredMessage::Reader letter) {
+  if (is_failed_undo(letter) || letter.hasEffectId())
+    return send_again(letter, is_failed_undo(letter));
+  if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
+  run_for_operator(find_target(letter), letter);
+}
+
+/// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
+void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
+  const auto to = is_answer ? letter.getSender() : letter.getReceiver();
+  const bool is_effect = letter.hasEffectId() || letter.hasUndoEffectId();
+  const auto fill = [&](StoredMessage::Builder sent) {
+    sent.setSender(is_answer ? letter.getReceiver() : letter.getSender());
+    sent.setReceiver(to);
+    sent.setType(letter.getType());
+    sent.setBody(letter.getBody());
+    sent.setWantsAnswer(is_answer || letter.getWantsAnswer());
+    sent.setName(letter.getName());
+    sent.setStep(letter.getStep());
+    sent.setIsUndo(letter.getIsUndo());
+    sent.setAttemptsMax(letter.getAttemptsMax());
+    if (is_effect) sent.setEffectId(is_answer ? letter.getUndoEffectId() : letter.getEffectId());
+  };
+  const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
+  if (to.getKey().size() == 0)  // Only an effect has no key.
+    return void(outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill));
+  const auto partition = environment_.partition_of(receiver, text_of(to.getKey()));
+  if (!partition) throw rejected{"this node has no service " + std::string{receiver.service}};
+  outbox_.send(receiver.service, *partition, fill);
+}
+
+void dispatcher::discard(StoredMessage::Reader letter) {
+  const auto* entity = find_target(letter).entity;
+  if (letter.getWantsAnswer()) {
+    if (!environment_.partition_of({letter.getSender().getService().cStr(), ""}, "")) return;
+    fail(0, letter, parked_outcome, "an operator has discarded this work");
+  } else if (letter.getStep() != 0 && entity != nullptr && !entity->steps.empty() &&
+             reason_to_wait(0, letter).empty()) {
+    run_for_operator({entity}, letter);
+  }
 }
 
 }  // namespace understudy::entities

@@ -1,87 +1,114 @@
 #pragma once
-/// Runs the handlers of a partition's entities during one request, and turns the result of each
-/// handler into record changes: the entity's state, and hidden records for the handler's messages,
-/// timers and effects. A handler that throws leaves no changes, even if the request runs several
-/// handlers.
+/// Decides the outcome of a partition's calls, messages, timers and effects during one request. The
+/// dispatcher runs each handler in an entity_transaction, and then sends the answer or stores a
+/// dead letter. Every send gets at most one answer, because the answer is written in the same log
+/// entry that consumes the message or erases the effect.
 
-#include "runtime/entity/invocation.hpp"
-#include "runtime/entity/outbox.hpp"
+#include "runtime/entity/entity_transaction.hpp"
+#include "runtime/entity/park_rules.hpp"
 
 #include <string>
 #include <vector>
 
 namespace understudy::entities {
 
-/// Returns the name of an entity or effect for people, such as `account[ann]`.
-std::string describe(message::EntityAddress::Reader address);
-
-/// The failure text of a dead letter that was parked.
+/// The failure text of a dead letter that was parked after two crashes.
 inline constexpr std::string_view crashed_twice_text = "the handler crashed its node twice";
+
+/// Returns the name under which the work index schedules a timer, a job or the expiry of a reply.
+std::string scheduled_name(section part, std::string_view name);
 
 class dispatcher {
  public:
-  dispatcher(const entity_host& host, const hosted_service& owner, record_view& records)
-      : host_(host), owner_(owner), records_(records), outbox_(host, owner, records) {}
+  dispatcher(dispatch_environment& environment, record_view& records)
+      : environment_(environment), records_(records), outbox_(environment, records) {}
 
-  /// Executes a client's call or read, and writes the handler's reply or the state to `reply`.
-  /// Throws `rejected` if the handler throws, or if it sends to a destination whose backlog has
-  /// reached the service's limit.
+  /// Executes a client's call or read, and writes the handler's reply, a LateReply or the state to
+  /// `reply`. Throws `rejected` if the handler throws, or if it sends to a destination whose
+  /// backlog has reached the service's limit.
   void invoke(message::Invoke::Reader request, capnp::MessageBuilder& reply);
 
   /// Returns why the message or timer `pending` cannot be handled yet, or an empty string. Unknown
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
-  std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending) const;
+  std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending);
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
-  /// Handles a dead letter again, or restarts its effect. Throws `rejected` if the handler throws.
-  void replay(message::StoredMessage::Reader letter);
+  /// Fires the timer, runs the job or expires the reply whose scheduled_name() is `scheduled`.
+  /// @returns nullopt if it is not due, why it must wait, or an empty string if it has run.
+  std::optional<std::string> fire(std::string_view scheduled);
 
-  /// Concludes `pending`, whose handler has returned the serialized `reply` of the type `type`.
-  void succeed(message::StoredMessage::Reader pending, std::uint64_t type, std::string_view reply);
-  /// Concludes `pending`, whose handler has rejected the message.
-  void fail(work_id work, message::StoredMessage::Reader pending, std::string_view reason);
-  /// Concludes `pending`, whose handler has crashed two nodes.
-  void park(work_id work, message::StoredMessage::Reader pending);
+  /// Handles a dead letter again, or repeats its effect or its undo. Throws `rejected` if the
+  /// handler throws.
+  void replay(message::StoredMessage::Reader letter);
+  /// Lets the sender or the steps that wait for a dead letter continue without it.
+  void discard(message::StoredMessage::Reader letter);
+
+  // These functions do nothing if the effect has already ended, so only the first outcome counts.
+  void finish_effect(message::OutboxRequest::FinishEffect::Reader result);
+  void fail_effect(message::OutboxRequest::FailEffect::Reader attempt);
+  void abandon_effect(std::string_view name, std::string_view reason);
+  /// Ends the effect `name` if a park rule selects it. Returns the size of its record.
+  std::size_t apply_park_rules(std::string_view name);
+
+  /// Records that the request has freed memory, or has replaced a message by a dead letter.
+  void note_reclaiming() { is_reclaiming_ = true; }
+  /// Records that the request may add data.
+  void note_growth() { may_grow_ = true; }
+  /// Ends a request. A request that has only reclaimed may use the reserves of memory and disk.
+  void finish();
 
   outbox& hidden_records() { return outbox_; }
   /// Returns true if the changes have reached the size at which a request should stop.
   bool is_batch_full() const {
-    return state_bytes_ + outbox_.written_bytes() >= host_.batch_bytes();
+    return state_bytes_ + outbox_.written_bytes() >= environment_.limits().message_bytes;
   }
   /// Returns one sentence for each dead letter that this object has stored.
   const std::vector<std::string>& events() const { return events_; }
 
  private:
-  struct prepared_message;
   struct target {
     const detail::receiver_info* entity = nullptr;
-    const detail::handler_info* handler = nullptr;
+    const detail::handler_info* handler = nullptr;  ///< Null also if only a step awaits an answer.
+
+    const char* label() const { return handler != nullptr ? handler->label : "the next step"; }
   };
 
+  void call(const target& to, handler_input input, capnp::MessageBuilder& reply);
+  /// Writes the state of the client's request `id`. Returns false if there is no such request.
+  bool find_late_reply(const handler_input& input, std::string_view id,
+                       message::LateReply::Builder out) const;
   target find_target(message::StoredMessage::Reader pending) const;
+  std::optional<message::ParkRule::Reader> find_park_rule(message::StoredMessage::Reader work);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
-  void run_message(message::StoredMessage::Reader pending);
-  /// Concludes `pending`, whose handler has thrown. Must be called from a catch block.
-  void fail_with_exception(work_id work, message::StoredMessage::Reader pending);
-  /// Runs a handler, checks its result, and only then writes the changes.
-  void run_handler(const target& to, detail::invocation& run, bool is_client_request);
-  prepared_message prepare(const detail::receiver_info& sender,
-                           const detail::outgoing_message& outgoing) const;
-  void check_backlog(const prepared_message& prepared) const;
-  void store(const detail::receiver_info& sender, std::string_view key,
-             const prepared_message& prepared);
-  void send_answer(message::StoredMessage::Reader pending,
-                   const outbox::message_filler& set_result);
+  void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
+  transaction_result run_handler(const target& to, const handler_input& input,
+                                 detail::invocation& run, work_id work);
+  /// Runs `to` for a dead letter, on behalf of an operator. Throws `rejected` if that fails.
+  void run_for_operator(const target& to, message::StoredMessage::Reader letter);
+  void send_again(message::StoredMessage::Reader letter, bool is_answer);
+
+  void succeed(message::StoredMessage::Reader pending, std::uint64_t type, std::string_view reply);
+  /// Concludes `pending` without success: by an answer if the sender awaits one, and otherwise by a
+  /// dead letter. `outcome` is the label in the metrics.
+  void fail(work_id work, message::StoredMessage::Reader pending, std::string_view outcome,
+            std::string_view reason);
+  void park(work_id work, message::StoredMessage::Reader pending, message::ParkRule::Reader rule);
   void add_dead_letter(work_id work, message::StoredMessage::Reader pending,
                        std::string_view reason);
+  /// Calls `conclude(pending)` and erases the effect `name`, if the effect is still pending.
+  void end_effect(std::string_view name,
+                  kj::FunctionParam<void(message::StoredMessage::Reader)> conclude);
 
-  const entity_host& host_;
-  const hosted_service& owner_;
+  dispatch_environment& environment_;
   record_view& records_;
   outbox outbox_;
+  std::optional<stored_park_rules> park_rules_;
+  log_token log_token_;
   std::size_t state_bytes_ = 0;
+  bool is_reclaiming_ = false;
+  bool may_grow_ = false;
   std::vector<std::string> events_;
 };
 

@@ -38,8 +38,8 @@ entity_host::entity_host(settings from)
       node_(from.node),
       background_(from.node->ports.clock) {
   for (auto& each : from.services) {
-    const auto& added =
-        services_.emplace_back(std::move(each.definition), each.partitions, each.is_multi_writer);
+    const auto& added = services_.emplace_back(std::move(each.definition), each.partitions,
+                                               each.is_multi_writer, each.acknowledge);
     for (const auto& receiver : added.definition.receivers())
       by_class_[receiver.class_id] = {&receiver, &added};
   }
@@ -63,6 +63,25 @@ const hosted_service* entity_host::find_service(std::string_view name) const {
 const detail::receiver_info* entity_host::find_singleton(std::string_view name) const {
   const auto found = std::ranges::find(actors_, name, &detail::receiver_info::name);
   return found != actors_.end() && found->is_singleton ? &*found : nullptr;
+}
+
+const detail::handler_info* entity_host::find_handler(const work_type& work) const {
+  const auto* owner = find_service(work.service);
+  const auto* receiver = owner == nullptr ? nullptr : owner->find(work.receiver);
+  if (receiver == nullptr) return nullptr;
+  const bool is_answer = work.kind == work_kind::answer;
+  if (const auto* own = receiver->find(work.type, is_answer);
+      own != nullptr || !is_answer || receiver->steps.empty())
+    return own;
+  for (const auto& service : services_)
+    for (const auto& other : service.definition.receivers())
+      if (const auto* handler = other.find(work.type)) return handler;
+  return nullptr;
+}
+
+std::string entity_host::type_name(const work_type& work) const {
+  const auto* handler = find_handler(work);
+  return handler != nullptr ? handler->name() : "@0x" + sortable_hex(work.type);
 }
 
 std::uint64_t entity_host::writer_of(const hosted_service& owner, std::uint32_t partition) const {

@@ -6,9 +6,12 @@
 #include <understudy/service.hpp>
 
 #include "runtime/entity/background_budget.hpp"
+#include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/work_index.hpp"
+#include "runtime/metrics.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/busy_heartbeat.hpp"
+#include "runtime/service/acknowledgement.hpp"
 
 #include <atomic>
 #include <deque>
@@ -25,15 +28,18 @@ namespace understudy::entities {
 
 /// A service of the program with the settings that entities need.
 struct hosted_service {
-  hosted_service(service spec, std::uint32_t partition_count, bool multi_writer)
+  hosted_service(service spec, std::uint32_t partition_count, bool multi_writer,
+                 acknowledgement configured = acknowledgement::quorum)
       : definition(std::move(spec)),
         partitions(partition_count),
         is_multi_writer(multi_writer),
-        index(partition_count) {}
+        acknowledge(configured),
+        index(partition_count, definition.kinds()) {}
 
   const service definition;
   const std::uint32_t partitions;
-  const bool is_multi_writer;  ///< True with leader-leader and leaderless replication.
+  const bool is_multi_writer;         ///< True with leader-leader and leaderless replication.
+  const acknowledgement acknowledge;  ///< The level of a write that names no level.
   mutable work_index index;
   /// True while a wake-up is on its way to the service's relay.
   mutable std::atomic<bool> is_relay_waking{false};
@@ -62,12 +68,22 @@ struct task_instance {
   std::string name;  ///< For example "periodic task 1 of kv/3".
 };
 
+/// What a node's handlers report to the operator. Only the event loop accesses this state.
+struct handler_reports {
+  /// The counters of understudy_handled_total, by type and outcome.
+  std::map<std::pair<work_type, std::string_view>, metrics::counter> counters;
+  /// The log lines that wait for the commit of their request, by log_token::number.
+  std::multimap<std::uint64_t, log_line> waiting_lines;
+  std::uint64_t last_token = 0;
+};
+
 class entity_host {
  public:
   struct service_settings {
     service definition;
     std::uint32_t partitions = 1;
     bool is_multi_writer = false;
+    acknowledgement acknowledge = acknowledgement::quorum;
   };
   struct settings {
     std::vector<service_settings> services;
@@ -91,6 +107,11 @@ class entity_host {
   /// Returns the singleton `name`, or null.
   const detail::receiver_info* find_singleton(std::string_view name) const;
   const std::deque<hosted_service>& services() const { return services_; }
+  /// Returns the handler that knows the message type of `work`, or null. An answer that only a step
+  /// awaits has no handler of its own, so this is then any handler of the message.
+  const detail::handler_info* find_handler(const work_type& work) const;
+  /// Returns the name of the message type of `work`, or `@0x` and its id if it has no handler.
+  std::string type_name(const work_type& work) const;
 
   /// Returns the id under which this node's replica of `partition` numbers its messages. See
   /// channel_name::writer. The id changes with each reset of the replica, because a restarted
@@ -108,6 +129,7 @@ class entity_host {
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
   background_budget& background() const { return background_; }
+  handler_reports& reports() const { return reports_; }
   /// Returns the time until which the relays of a stopping node wait for their running effects. The
   /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
   std::atomic<time_point>& effects_deadline() const { return effects_deadline_; }
@@ -138,6 +160,7 @@ class entity_host {
   std::shared_ptr<busy_heartbeat> heartbeat_;
   const node_context* node_;
   mutable background_budget background_;
+  mutable handler_reports reports_;
   mutable std::atomic<time_point> effects_deadline_{};
 };
 

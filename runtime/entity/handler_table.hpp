@@ -105,15 +105,17 @@ constexpr bool check_handler_shape() {
                 "a handler returns void and is not a coroutine: write the reply into a second "
                 "parameter Reply::Builder, and receive later results as messages");
   constexpr bool is_responder = std::is_constructible_v<second, invocation&>;
-  constexpr bool is_actor = T::kind_of_receiver == receiver_kind::actor;
-  static_assert(!is_responder || is_actor,
-                "only a plain actor can reply later with a responder: the handler of an entity or "
-                "an effect takes Reply::Builder");
+  constexpr bool may_reply_later =
+      T::kind_of_receiver == receiver_kind::actor ||
+      (T::kind_of_receiver == receiver_kind::entity && !Shape::is_const);
+  static_assert(!is_responder || may_reply_later,
+                "an effect or a const handler cannot reply later with a responder: take "
+                "Reply::Builder");
   constexpr bool is_plain =
       std::is_void_v<second> || std::is_same_v<second, typename Shape::reply::Builder>;
   static_assert(is_plain || is_responder,
                 "the second parameter of a handler is Reply::Builder, without const and &");
-  return Shape::is_found && returns_void && (is_plain || (is_responder && is_actor));
+  return Shape::is_found && returns_void && (is_plain || (is_responder && may_reply_later));
 }
 
 /// Checks that `T` can receive the answer type `Answer`.
@@ -182,11 +184,13 @@ void add_handler(receiver_info& to, bool is_public, const WithReceiver& with_rec
                   "the class lists a message M, but has no public member function "
                   "void on(M::Reader) or void on(M::Reader, Reply::Builder)");
     if constexpr (check_handler_shape<T, shape>())
-      to.handlers.push_back({.request = capnp::Schema::from<Message>(),
-                             .reply = capnp::Schema::from<typename shape::reply>(),
-                             .is_public = is_public,
-                             .run = make_run(0),
-                             .is_read_only = shape::is_const});
+      to.handlers.push_back(
+          {.request = capnp::Schema::from<Message>(),
+           .reply = capnp::Schema::from<typename shape::reply>(),
+           .is_public = is_public,
+           .run = make_run(0),
+           .is_read_only = shape::is_const,
+           .has_responder = std::is_constructible_v<typename shape::second, invocation&>});
   }
 }
 
@@ -217,5 +221,12 @@ inline bool uses_messages = false;
 /// Sets uses_messages during static initialization, if any function refers to this variable.
 template <class State>
 inline const bool message_use_registration = (uses_messages<State> = true);
+
+/// True if an entity with the state type `State` sends `Message` to an effect, so that cancel() may
+/// name that type. Set like uses_messages.
+template <class State, class Message>
+inline bool starts_effect = false;
+template <class State, class Message>
+inline const bool effect_use_registration = (starts_effect<State, Message> = true);
 
 }  // namespace understudy::detail

@@ -3,8 +3,10 @@
 /// handler does. The framework applies the buffer only if the handler returns, so a handler that
 /// throws changes nothing.
 
+#include <understudy/http.hpp>
 #include <understudy/record.hpp>
 
+#include "runtime/service/principal.hpp"
 #include "runtime/service/receiver_info.hpp"
 
 #include <capnp/any.h>
@@ -14,32 +16,73 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace understudy::detail {
 
-/// The maximum size of an entity's key, and of a timer's name, in bytes.
+/// The maximum size of an entity's key, of a row's key, and of the name of a timer or send, in
+/// bytes.
 constexpr std::size_t entity_key_bytes_max = 1024;
 
 /// Throws `rejected` if `key` is empty, is longer than `entity_key_bytes_max`, or is not valid
 /// text.
 void check_entity_key(std::string_view key);
 
-/// A call of send(), timer() or cancel().
+class table_access;
+
+/// A call of send(), send_each() or timer().
 struct outgoing_message {
   const char* receiver_class = nullptr;  ///< See receiver_info::class_id. Null for a timer.
-  std::string key;                       ///< The receiver's key, or the timer's name.
-  capnp::StructSchema type;
-  std::int64_t due_ms = 0;
-  std::unique_ptr<capnp::MallocMessageBuilder> body = {};  ///< Null if a timer is cancelled.
+  std::string key = {};                  ///< The receiver's key.
+  capnp::StructSchema type = {};
+  std::string name = {};
+  std::int64_t due_ms = 0;  ///< The time of a timer. The deadline of an effect, or 0.
+  std::uint32_t attempts_max = 0;
   bool is_for_effect = false;
+  table_access* receivers = nullptr;  ///< For send_each(): the table whose keys are the receivers.
 };
 
-/// Throws `rejected` if `entity` has no handler for `timer`, or if the timer's time or name is
-/// invalid.
-void check_timer(const receiver_info& entity, const outgoing_message& timer);
+/// Controls the named steps of an entity. understudy::steps documents the functions.
+class step_control {
+ public:
+  virtual void start() = 0;
+  virtual void next() = 0;
+  virtual void fail(std::string reason) = 0;
+  virtual void wait() = 0;
+  virtual void require(std::string_view name) = 0;
+  virtual std::string current() const = 0;
+
+ protected:
+  ~step_control() = default;
+};
+
+/// Stages everything that an entity's handler does, apart from changing the state.
+/// understudy::entity documents the functions.
+class entity_actions {
+ public:
+  /// Adds a message or a timer with an empty body, and returns the root of the body.
+  virtual capnp::AnyPointer::Builder add_outgoing(outgoing_message message) = 0;
+  /// `is_effect_type` is true if the program sends `type` from this entity to an effect.
+  virtual void cancel(capnp::StructSchema type, std::string_view name, bool is_effect_type) = 0;
+  virtual void cancel_timers() = 0;
+  virtual void erase() = 0;
+  /// Keeps the current request open, and returns its id.
+  virtual std::string open_request() = 0;
+  virtual bool is_open(std::string_view id) = 0;
+  /// Returns the root of an empty reply to the open request `id`.
+  virtual capnp::AnyPointer::Builder add_reply(std::string_view id, capnp::StructSchema type) = 0;
+  /// Returns the table with the row type `row`. `name` may be empty if there is only one.
+  virtual table_access& table(capnp::StructSchema row, std::string_view name) = 0;
+  virtual step_control& steps() = 0;
+  virtual principal caller() const = 0;
+  virtual void log(std::string_view text) = 0;
+
+ protected:
+  ~entity_actions() = default;
+};
 
 /// The result of an earlier message, as an answer handler receives it.
 struct answer_input {
@@ -48,6 +91,8 @@ struct answer_input {
   capnp::AnyPointer::Reader reply = {};
   std::string_view rejection = {};
   bool has_internal_error = false;
+  bool is_abandoned = false;
+  std::string_view name = {};
 };
 
 /// Completes a request of a plain actor, with a serialized reply or with the text of a rejection.
@@ -94,24 +139,15 @@ struct invocation {
   answer_input answer = {};
 
   staged_state state = {};
-  std::vector<outgoing_message> outgoing = {};
+  entity_actions* actions = nullptr;  ///< Set for an entity.
+
+  std::uint32_t attempt = 1;  ///< For an effect: the number of this attempt.
+  std::stop_token stop = {};  ///< For an effect: tells that the result is no longer needed.
+  std::shared_ptr<http_transport> http = {};  ///< For an effect: carries its HTTP requests.
 
   void* actor = nullptr;  ///< The object of a plain actor.
   /// Completes the request of a plain actor. A handler that replies later takes this function.
   deferred_reply complete = {};
-
-  /// Adds a message or a timer with an empty body, and returns the root of the body.
-  capnp::AnyPointer::Builder add_outgoing(outgoing_message message);
 };
-
-/// The size limits of one handler. The defaults follow from the default of `link.max_frame`.
-struct result_limits {
-  std::size_t message_bytes = 1u << 20;
-  std::size_t total_bytes = 16u << 20;  ///< For the new state and all messages together.
-};
-
-/// Throws `rejected` if the result of `run`, whose new state has `state_bytes`, exceeds `limits`.
-void check_result_size(const handler_info& handler, invocation& run, std::size_t state_bytes,
-                       const result_limits& limits = {});
 
 }  // namespace understudy::detail

@@ -1,5 +1,7 @@
 #include "runtime/entity/outbox.hpp"
 
+#include "runtime/ensure.hpp"
+#include "runtime/entity/jobs.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -8,7 +10,51 @@
 #include <algorithm>
 #include <charconv>
 
+#include "messages/empty.capnp.h"
+
 namespace understudy::entities {
+
+namespace {
+
+/// Returns the name of the record in the section `sent` that refers to the effect `name`.
+std::string sent_name(std::string_view name, message::StoredMessage::Reader effect) {
+  const auto sender = effect.getSender();
+  return (timer_name(owner_name(sender.getName().cStr(), text_of(sender.getKey())),
+                     effect.getType(), effect.getName().cStr()) += '\0')
+      .append(name);
+}
+
+}  // namespace
+
+std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name) {
+  return std::string{owner}.append(sortable_hex(type)).append(name);
+}
+
+std::string_view effect_of_sent(std::string_view sent) {
+  return sent.substr(sent.rfind('\0') + 1);
+}
+
+void set_address(message::EntityAddress::Builder address, receiver_name receiver,
+                 std::string_view key) {
+  std::ranges::copy(receiver.service,
+                    address.initService(static_cast<unsigned>(receiver.service.size())).begin());
+  std::ranges::copy(receiver.name,
+                    address.initName(static_cast<unsigned>(receiver.name.size())).begin());
+  address.setKey(data_of(key));
+}
+
+std::string describe(message::EntityAddress::Reader address) {
+  const std::string name = address.getName();
+  return address.getKey().size() == 0 ? name
+                                      : name + "[" + escape_key(text_of(address.getKey())) + "]";
+}
+
+std::string shortened(std::string_view text) {
+  std::size_t size = 1024;
+  if (text.size() <= size) return std::string{text};
+  while (size > 0 && (text[size] & 0xc0) == 0x80) --size;  // Keep UTF-8 sequences whole.
+  return std::string{text.substr(0, size)} + "...";
+}
 
 bool is_after(message::StoredMessage::Reader sent, message::ChannelPosition::Reader last) {
   if (mutant(bug::restored_sender_ignored)) return sent.getNumber() > last.getNumber();
@@ -28,6 +74,37 @@ void outbox::put(section part, std::string_view name, std::string value) {
 void outbox::erase(section part, std::string_view name) {
   written_bytes_ += name.size();
   records_.erase(hidden_key{partition_, part, name}.stored());
+}
+
+std::vector<std::string> outbox::names(section part, std::string_view prefix,
+                                       std::string_view after, std::size_t count_max) const {
+  auto range = range_of_prefix(std::string{prefix});
+  if (prefix.empty()) range.to = "\xff";  // No name starts with this byte.
+  if (!after.empty()) range.from = std::max(range.from, std::string{after} + '\0');
+  return names(part, range, count_max);
+}
+
+std::vector<std::string> outbox::names(section part, const key_range& range,
+                                       std::size_t count_max) const {
+  const auto start = hidden_key{partition_, part, ""}.stored();
+  auto found =
+      records_.ordered_keys({start + range.from, start + range.to, range.is_reverse}, count_max);
+  for (auto& each : found) each.erase(0, start.size());
+  return found;
+}
+
+std::uint64_t outbox::next_serial() {
+  if (unsaved_serial_ == 0)
+    unsaved_serial_ = std::max(stored_position(get(section::serial, ""))->getNumber(),
+                               static_cast<std::uint64_t>(records_.now_ms()) << 16);
+  return ++unsaved_serial_;
+}
+
+void outbox::save_serial() {
+  if (unsaved_serial_ == 0) return;
+  put(section::serial, "", serialize<message::ChannelPosition>([this](auto position) {
+        position.setNumber(std::exchange(unsaved_serial_, 0));
+      }));
 }
 
 std::string outbox::next_message(section part, const std::string& name,
@@ -50,24 +127,55 @@ std::string outbox::next_message(section part, const std::string& name,
   return bytes;
 }
 
-void outbox::send(const std::string& to_service, std::uint32_t to, const message_filler& fill) {
-  const auto channel = channel_name{to_service, to, host_.writer_of(owner_, partition_)}.text();
+void outbox::send(std::string_view to_service, std::uint32_t to, const message_filler& fill) {
+  const auto channel = channel_name{std::string{to_service}, to, environment_.writer()}.text();
   auto bytes = next_message(section::tail, channel, fill);
   const auto number = stored_message(bytes)->getNumber();
   put(section::message, message_name(channel, number), std::move(bytes));
 }
 
-void outbox::start_effect(const std::string& destination, const message_filler& fill) {
-  const auto writer = host_.writer_of(owner_, partition_);
+void outbox::answer(message::StoredMessage::Reader pending, const message_filler& set_result) {
+  const auto to = pending.getSender();
+  const receiver_name sender{to.getService().cStr(), to.getName().cStr()};
+  const auto partition = environment_.partition_of(sender, text_of(to.getKey()));
+  ensure(partition.has_value());  // Otherwise the message would wait; see reason_to_wait().
+  send(sender.service, *partition, [&](message::StoredMessage::Builder sent) {
+    sent.setSender(pending.getReceiver());
+    sent.setReceiver(to);
+    sent.setType(pending.getType());
+    sent.setBody(pending.getBody());
+    if (pending.hasName()) sent.setName(pending.getName());
+    sent.setStep(pending.getStep());
+    sent.setIsUndo(pending.getIsUndo());
+    // The replay of a failed undo repeats the effect under its id, and with its limit.
+    sent.setAttemptsMax(pending.getAttemptsMax());
+    if (pending.getIsUndo() && pending.hasEffectId()) sent.setUndoEffectId(pending.getEffectId());
+    set_result(sent);
+  });
+}
+
+std::string outbox::start_effect(const std::string& destination, const message_filler& fill) {
+  const auto writer = environment_.writer();
   std::string serial;
   auto bytes = next_message(section::serial, std::to_string(writer), [&](auto sent) {
     serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
     fill(sent);
     // A replayed dead letter keeps its id.
     if (!sent.hasEffectId())
-      sent.setEffectId(fmt::format("{}-{}-{}", owner_.name(), partition_, serial));
+      sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial));
   });
-  put(section::effect, destination + '/' + serial, std::move(bytes));
+  auto name = destination + '/' + serial;
+  const stored_message effect{bytes};
+  put(section::sent, sent_name(name, *effect), serialize<message::Empty>([](auto) {}));
+  if (effect->getDueMillis() != 0) set_effect_deadline(*this, name, effect->getDueMillis());
+  put(section::effect, name, std::move(bytes));
+  return name;
+}
+
+void outbox::erase_effect(std::string_view name, message::StoredMessage::Reader pending) {
+  erase(section::sent, sent_name(name, pending));
+  if (pending.getDueMillis() != 0) erase(section::job, deadline_job_name(name));
+  erase(section::effect, name);
 }
 
 std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader failed,
@@ -102,7 +210,8 @@ std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
   std::vector<record_bytes> messages;
   std::size_t bytes = 0;
   for (auto number = stored_position(get(section::head, channel))->getNumber() + 1;
-       number <= last && messages.size() < count_max && bytes < host_.batch_bytes(); ++number)
+       number <= last && messages.size() < count_max && bytes < environment_.limits().message_bytes;
+       ++number)
     if (auto stored = get(section::message, message_name(channel, number))) {
       bytes += stored->size();
       messages.push_back(std::move(stored));

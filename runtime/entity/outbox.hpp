@@ -7,8 +7,9 @@
 /// from 1. Only the channel's writer changes the tail, and only the relay changes the head, so
 /// concurrent replicas never assign one number twice.
 
-#include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/stored_record.hpp"
+#include "runtime/service/hidden_keys.hpp"
 
 #include <functional>
 #include <string>
@@ -27,19 +28,40 @@ class outbox {
   /// Sets all fields of a message except its number, creation time and offset.
   using message_filler = std::function<void(message::StoredMessage::Builder)>;
 
-  outbox(const entity_host& host, const hosted_service& owner, record_view& records)
-      : host_(host), owner_(owner), records_(records), partition_(records.partition().index) {}
+  outbox(const dispatch_environment& environment, record_view& records)
+      : environment_(environment), records_(records), partition_(records.partition().index) {}
+
+  record_view& records() const { return records_; }
+  const dispatch_environment& environment() const { return environment_; }
 
   record_bytes get(section part, std::string_view name) const;
   void put(section part, std::string_view name, std::string value);
   void erase(section part, std::string_view name);
+  /// Returns the first `count_max` names of an ordered section that start with `prefix` and are
+  /// greater than `after`.
+  std::vector<std::string> names(section part, std::string_view prefix, std::string_view after,
+                                 std::size_t count_max) const;
+  /// Returns the first `count_max` names of an ordered section within `range`, a range of names.
+  std::vector<std::string> names(section part, const key_range& range, std::size_t count_max) const;
   /// Returns the total size of the records that this object has written.
   std::size_t written_bytes() const { return written_bytes_; }
 
+  /// Returns a number that is higher than all earlier results in this partition. The numbers follow
+  /// the clock, so a partition that was restored from a backup does not repeat them. Needs
+  /// leader-follower replication, and a call of save_serial() before the request ends.
+  std::uint64_t next_serial();
+  void save_serial();
+
   /// Appends a message to the channel to partition `to` of `to_service`.
-  void send(const std::string& to_service, std::uint32_t to, const message_filler& fill);
+  void send(std::string_view to_service, std::uint32_t to, const message_filler& fill);
+  /// Sends the answer to `pending`, whose sender's service must be known. `set_result` writes the
+  /// outcome.
+  void answer(message::StoredMessage::Reader pending, const message_filler& set_result);
   /// Stores a message for the effect `destination`, which is `SERVICE/EFFECT`.
-  void start_effect(const std::string& destination, const message_filler& fill);
+  /// @returns the name of the effect's record.
+  std::string start_effect(const std::string& destination, const message_filler& fill);
+  /// Erases the effect `name`, whose record is `pending`, with everything that refers to it.
+  void erase_effect(std::string_view name, message::StoredMessage::Reader pending);
   /// Stores a copy of `failed` as the dead letter of `work`.
   /// @returns the dead letter's id.
   std::string add_dead_letter(work_id work, message::StoredMessage::Reader failed,
@@ -55,12 +77,25 @@ class outbox {
   /// serialized message.
   std::string next_message(section part, const std::string& name, const message_filler& fill);
 
-  const entity_host& host_;
-  const hosted_service& owner_;
+  const dispatch_environment& environment_;
   record_view& records_;
   std::uint32_t partition_;
   std::size_t written_bytes_ = 0;
+  std::uint64_t unsaved_serial_ = 0;
 };
+
+/// Returns the name of the record of a timer, or the prefix of the names in the section `sent` for
+/// the effects with this type and name. `owner` is a result of owner_name().
+std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name);
+/// Returns the name of the effect's record to which the name `sent` in the section `sent` refers.
+std::string_view effect_of_sent(std::string_view sent);
+
+void set_address(message::EntityAddress::Builder address, receiver_name receiver,
+                 std::string_view key);
+/// Returns the name of an entity or effect for people, such as `account[ann]`.
+std::string describe(message::EntityAddress::Reader address);
+/// Cuts the text of a failure or a log line to 1 KiB.
+std::string shortened(std::string_view text);
 
 /// Returns the partition that stores the dead letter `id`, or nullopt if `id` is malformed.
 std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id);

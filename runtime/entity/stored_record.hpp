@@ -49,4 +49,14 @@ std::string serialize(Fill&& fill) {
   return to_bytes(builder);
 }
 
+/// Returns a serialized copy of `original` with the changes that `edit(StoredMessage::Builder)`
+/// makes.
+template <class Edit>
+std::string edited_copy(message::StoredMessage::Reader original, Edit&& edit) {
+  small_message_builder builder;
+  builder.setRoot(original);
+  edit(builder.getRoot<message::StoredMessage>());
+  return to_bytes(builder);
+}
+
 }  // namespace understudy::entities

@@ -1,6 +1,6 @@
 #include "runtime/entity/work_index.hpp"
 
-#include "runtime/entity/stored_record.hpp"
+#include "runtime/entity/dispatcher.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -38,13 +38,21 @@ void update_timer(partition_work& work, std::string_view name,
 void update_effect(partition_work& work, std::string_view name,
                    std::optional<std::string_view> value) {
   const auto queue = work.effects.try_emplace(std::string{effect_destination(name)}).first;
-  if (value)
-    queue->second.put(
-        name, std::numeric_limits<std::int64_t>::min(),
-        stored_message { *value } -> getCreatedMillis(), value->size());
-  else
+  if (!value)
     queue->second.erase(name);
+  else if (!queue->second.contains(name))  // The commit of a failed attempt keeps the backoff.
+    queue->second.put(name, std::numeric_limits<std::int64_t>::min(),
+                      stored_message(*value)->getCreatedMillis(), value->size());
   if (queue->second.size() == 0) work.effects.erase(queue);
+}
+
+void update_tally(partition_work& work, const hidden_key& key,
+                  std::optional<std::string_view> value) {
+  const auto part = static_cast<unsigned>(key.section);
+  if (value)
+    work.tally.put(part, key.name, *stored_message{*value}, value->size());
+  else
+    work.tally.erase(part, key.name);
 }
 
 }  // namespace
@@ -101,7 +109,16 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
   scan_budget budget;
   const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
     const auto hidden = hidden_key::parse(key);
-    if (hidden && hidden->section != section::message) found.emplace_back(key, value);
+    const auto kind = std::string{kinds_.parse_key(key).kind_name};
+    if (hidden && (hidden->section == section::tail || hidden->section == section::head))
+      found.emplace_back(key, value);  // Their update reads other records.
+    else if (hidden)
+      update(partition, *hidden, value, get);
+    else if (!kind.empty() && kind.front() != '.' &&
+             std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) == 0)
+      with(partition, [&](partition_work& work) {
+        if (work.unknown_entity_types.size() < 16) work.unknown_entity_types.insert(kind);
+      });
   });
   for (const auto& [key, value] : found) update(partition, *hidden_key::parse(key), value, get);
   with(partition,
@@ -122,8 +139,18 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
         work.channels.erase(std::string{key.name});
       return backlog.count > 0;
     }
-    case section::timer: update_timer(work, key.name, value); return value.has_value();
-    case section::effect: update_effect(work, key.name, value); return value.has_value();
+    case section::message:
+    case section::request: update_tally(work, key, value); return false;
+    case section::timer: update_tally(work, key, value); [[fallthrough]];
+    case section::job:
+    case section::reply:
+      update_timer(work, scheduled_name(key.section, key.name), value);
+      return value.has_value();
+    case section::effect:
+      update_tally(work, key, value);
+      update_effect(work, key.name, value);
+      return true;
+    case section::park: work.park_rules = value.value_or(""); return value.has_value();
     case section::dead:
       if (value)
         work.dead_letters.emplace(key.name);
@@ -164,7 +191,12 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
     // The name of an effect record starts with the time of the send.
     for (const auto& [name, queue] : work.effects)
       add({queue.size(), queue.bytes(), queue.first_created_ms()});
-    total.timers += work.timers.size();
+    total.timers += work.tally.count(work_kind::timer);
+    work.tally.add_to(total.types);
+    total.unknown_entity_types.insert(work.unknown_entity_types.begin(),
+                                      work.unknown_entity_types.end());
+    if (!work.park_rules.empty())
+      total.park_rules[static_cast<std::uint32_t>(&work - all.data())] = work.park_rules;
     total.dead_letters += work.dead_letters.size();
     total.is_rebuilding |= work.scan_cursor.has_value();
   }

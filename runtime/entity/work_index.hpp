@@ -1,7 +1,7 @@
 #pragma once
 /// An in-memory index of the background work in one service's local replicas: non-empty channels,
-/// timers, pending effects and dead letters. Records are stored by hash, so without this index a
-/// new leader would have to scan all records to find the next timer.
+/// timers, jobs, pending effects and dead letters. Records are stored by hash, so without this
+/// index a new leader would have to scan all records to find the next timer.
 ///
 /// Every replica maintains the index from its commit hook. After a reset, the relay rebuilds a
 /// partition's index by scanning the local replica in chunks. Both happen on the event loop, in
@@ -10,7 +10,9 @@
 /// The index only says where to look. Each request of the relay checks the records again.
 /// Thread-safe.
 
+#include "runtime/entity/work_tally.hpp"
 #include "runtime/service/hidden_keys.hpp"
+#include "runtime/service/record_kinds.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 
@@ -70,18 +72,22 @@ struct channel_backlog {
 /// The background work of one partition. The maps hold no empty channel and no empty schedule.
 struct partition_work {
   std::uint64_t generation = 0;  ///< Counts the resets of the local replica.
-  /// Counts the reads of entity states that the local replica has served.
+  /// Counts the read-only calls of entities that the local replica has served.
   std::uint64_t read_count = 0;
   /// The position of the scan that rebuilds the index, or nullopt if the index is complete.
   std::optional<std::uint32_t> scan_cursor = {};
   /// The latest time at which any indexed timer was set, by the partition's clock.
   std::int64_t latest_timer_set_ms = 0;
   std::map<std::string, channel_backlog, std::less<>> channels = {};
-  schedule timers = {};
+  schedule timers = {};  ///< Also the jobs and the kept replies, by scheduled_name().
   /// The pending effects by `SERVICE/EFFECT`. These items are due at once, and the relay postpones
   /// them by its monotonic clock.
   std::map<std::string, schedule, std::less<>> effects = {};
   std::set<std::string, std::less<>> dead_letters = {};
+  work_tally tally = {};
+  /// Up to 16 entity types that the scan has found in the records, and that the program lacks.
+  std::set<std::string> unknown_entity_types = {};
+  std::string park_rules = {};  ///< The serialized ParkRules, or empty.
 
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
@@ -97,6 +103,10 @@ struct outbox_status {
   std::uint64_t dead_letters = 0;
   bool is_rebuilding = false;  ///< True if the totals are incomplete.
   std::string blocked = {};    ///< Why a delivery by this node is waiting, or empty.
+  std::map<work_type, work_total> types = {};  ///< Includes the open requests.
+  std::set<std::string> unknown_entity_types = {};
+  /// The serialized ParkRules of the partitions that have rules.
+  std::map<std::uint32_t, std::string> park_rules = {};
 
   /// Returns the age of the oldest message at `now_ms`, or 0 if there is no message.
   std::uint64_t age_ms(std::int64_t now_ms) const {
@@ -109,7 +119,9 @@ class work_index {
   /// Returns the value of the record with a stored key.
   using record_getter = std::function<record_bytes(std::string_view stored_key)>;
 
-  explicit work_index(std::uint32_t partitions) : partitions_(partitions) {}
+  /// `kinds` must outlive the index.
+  work_index(std::uint32_t partitions, const record_kinds& kinds)
+      : kinds_(kinds), partitions_(partitions) {}
 
   /// Forgets the work of `partition`, and requests a scan of the local replica.
   void reset(std::uint32_t partition);
@@ -125,7 +137,7 @@ class work_index {
         [&](std::string_view key) { return records.get(key); });
   }
   /// Records that the hidden record `key` of `partition` now has `value`, or was erased.
-  /// @returns true if the relay may have new work.
+  /// @returns true if the relay may have new work, or an effect to stop.
   bool update(std::uint32_t partition, const hidden_key& key, std::optional<std::string_view> value,
               const record_getter& get);
 
@@ -151,6 +163,7 @@ class work_index {
       std::function<std::uint32_t(std::uint32_t, scan_budget&, const record_callback&)>;
   void continue_scan(std::uint32_t partition, const record_scanner& scan, const record_getter& get);
 
+  const record_kinds& kinds_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;

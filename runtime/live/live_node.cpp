@@ -7,6 +7,7 @@
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/users_file.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
+#include "runtime/net/http/curl_transport.hpp"
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/links/link_broker.hpp"
 #include "runtime/net/tls/certificate_monitor.hpp"
@@ -195,6 +196,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   live->node_ = context;
   context->ports.clock = std::make_shared<live_clock>(system.actors());
   context->ports.random = std::make_shared<live_random>();
+  context->ports.http = std::make_shared<curl_transport>();
   context->ports.executor = live->executor_ = std::make_shared<live_executor>();
   context->metrics = std::make_shared<understudy::metrics>();
   context->ports.log = options.log ? options.log

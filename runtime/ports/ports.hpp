@@ -13,6 +13,8 @@
 
 namespace understudy {
 
+class http_transport;
+
 /// The interfaces through which a node accesses time, randomness and I/O. A live node uses the
 /// operating system. The simulator substitutes deterministic implementations that inject faults.
 struct ports {
@@ -32,6 +34,8 @@ struct ports {
   /// implementation sends nothing.
   std::shared_ptr<understudy::busy_heartbeat> busy_heartbeat =
       std::make_shared<understudy::busy_heartbeat>();
+  /// Carries the HTTP requests of effects. If null, each such request fails.
+  std::shared_ptr<http_transport> http = {};
 };
 
 }  // namespace understudy

@@ -70,7 +70,11 @@ class guarded_view final : public record_view {
     return base_.scan(cursor, budget, f);
   }
   std::int64_t now_ms() const override { return base_.now_ms(); }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return base_.ordered_keys(range, count_max);
+  }
   void read_only() override { base_.read_only(); }
+  void use_reserve() override { base_.use_reserve(); }
   std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
   partition_id partition() const override { return partition_; }
 
@@ -87,7 +91,8 @@ class guarded_view final : public record_view {
   bool is_reserved(std::string_view key) const {
     if (!key.starts_with('\0')) return false;
     return key == restore_marker_key ||
-           (entities::hidden_key::parse(key) && target_.kinds().parse_key(key).kind_name.empty());
+           ((is_ordered_key(key) || entities::hidden_key::parse(key)) &&
+            target_.kinds().parse_key(key).kind_name.empty());
   }
   bool is_first_foreign(std::string_view key) const {
     return !partition_.is_sole() && !foreign_key_ && key != restore_marker_key &&
@@ -165,6 +170,8 @@ rejection rejection_from_exception() {
     return {message::Reason::NOT_READ_ONLY, e.what()};
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
+  } catch (const forbidden& e) {
+    return {message::Reason::FORBIDDEN, cut_rejection_text(e.what())};
   } catch (const rejected& e) {
     return {message::Reason::FAILED, cut_rejection_text(e.what())};
   } catch (const std::exception& e) {

@@ -1,6 +1,7 @@
 #include "runtime/service/hidden_keys.hpp"
 
 #include "runtime/service/record_kinds.hpp"
+#include "runtime/storage/state/key_range.hpp"
 
 #include <algorithm>
 #include <array>
@@ -10,12 +11,13 @@ namespace understudy::entities {
 
 namespace {
 
-constexpr std::array<std::string_view, 10> section_names{
-    "tail", "head", "message", "inbox", "timer", "serial", "effect", "dead", "barrier", "pause"};
+constexpr std::array<std::string_view, 18> section_names{
+    "tail", "head", "message", "inbox", "serial", "effect", "dead",    "barrier", "pause",
+    "log",  "park", "summary", "reply", "timer",  "sent",   "request", "row",     "job"};
 
-const std::string& hidden_prefix() {
+std::string_view hidden_prefix(bool is_ordered) {
   static const std::string prefix = kind_prefix(hidden_kind);
-  return prefix;
+  return is_ordered ? ordered_key_prefix : prefix;
 }
 
 /// Removes the text up to and including the first '/' from `text`, and returns the part before the
@@ -52,15 +54,17 @@ channel_name channel_name::parse(std::string_view text) {
 
 std::string hidden_key::stored() const {
   std::string key;
-  key.reserve(hidden_prefix().size() + 16 + name.size());
-  key.append(hidden_prefix()).append(std::to_string(partition)) += '/';
+  const auto prefix = hidden_prefix(section >= section::timer);
+  key.reserve(prefix.size() + 16 + name.size());
+  key.append(prefix).append(std::to_string(partition)) += '/';
   key.append(section_names[static_cast<std::size_t>(section)]) += '/';
   return key.append(name);
 }
 
 std::optional<hidden_key> hidden_key::parse(std::string_view stored_key) {
-  if (!stored_key.starts_with(hidden_prefix())) return std::nullopt;
-  auto rest = stored_key.substr(hidden_prefix().size());
+  const auto prefix = hidden_prefix(stored_key.starts_with(ordered_key_prefix));
+  if (!stored_key.starts_with(prefix)) return std::nullopt;
+  auto rest = stored_key.substr(prefix.size());
   const auto index = leading_number<std::uint32_t>(take_component(rest));
   const auto found = std::ranges::find(section_names, take_component(rest));
   if (found == section_names.end()) return std::nullopt;
@@ -77,6 +81,16 @@ std::string message_name(std::string_view channel, std::uint64_t number) {
 
 std::string_view effect_destination(std::string_view name) {
   return name.substr(0, name.rfind('/'));
+}
+
+std::string owner_name(std::string_view entity, std::string_view key) {
+  return (std::string{entity} += '\0').append(key) += '\0';
+}
+
+std::string sortable_hex(std::uint64_t number) {
+  std::string digits(16, '0');
+  for (auto i = digits.size(); i-- > 0; number >>= 4) digits[i] = "0123456789abcdef"[number & 15];
+  return digits;
 }
 
 }  // namespace understudy::entities

@@ -1,23 +1,35 @@
 #pragma once
-/// The keys of the hidden records, in which a partition stores its outbox, timers, effects and
-/// dead letters. These keys are part of the on-disk format.
+/// The keys of the hidden records, in which a partition stores its outbox, timers, effects, open
+/// requests, tables and dead letters. These keys are part of the on-disk format.
 ///
 /// A hidden key is `PARTITION/SECTION/NAME`, in the key namespace `hidden_kind`. The key contains
 /// the partition's index, because a hidden record belongs to the partition that wrote the record,
-/// whatever the hash of the key is.
+/// whatever the hash of the key is. The sections from `timer` on are in the namespace
+/// `ordered_kind` instead, so that a request can read their names by prefix (key_range.hpp).
 ///
-/// | section | name                                 | value           |
-/// |---------|--------------------------------------|-----------------|
-/// | tail    | CHANNEL                              | ChannelPosition |
-/// | head    | CHANNEL                              | ChannelPosition |
-/// | message | CHANNEL/NUMBER                       | StoredMessage   |
-/// | inbox   | the channel, named after its sender  | ChannelPosition |
-/// | timer   | ENTITY/TYPE/LENGTH/NAME and the key  | StoredMessage   |
-/// | serial  | WRITER                               | ChannelPosition |
-/// | effect  | SERVICE/EFFECT/TIME-NUMBER-WRITER    | StoredMessage   |
-/// | dead    | ID                                   | StoredMessage   |
-/// | barrier | NODE                                 | ChannelPosition |
-/// | pause   | empty                                | DeliveryPause   |
+/// OWNER is the result of owner_name(). TYPE, TABLE and SERIAL are numbers of 16 hexadecimal
+/// digits.
+///
+/// | section | name                                    | value           |
+/// |---------|-----------------------------------------|-----------------|
+/// | tail    | CHANNEL                                 | ChannelPosition |
+/// | head    | CHANNEL                                 | ChannelPosition |
+/// | message | CHANNEL/NUMBER                          | StoredMessage   |
+/// | inbox   | the channel, named after its sender     | ChannelPosition |
+/// | serial  | WRITER, or empty for SERIAL             | ChannelPosition |
+/// | effect  | SERVICE/EFFECT/TIME-NUMBER-WRITER       | StoredMessage   |
+/// | dead    | ID                                      | StoredMessage   |
+/// | barrier | NODE                                    | ChannelPosition |
+/// | pause   | empty                                   | DeliveryPause   |
+/// | log     | NODE                                    | ChannelPosition |
+/// | park    | empty                                   | ParkRules       |
+/// | summary | OWNER                                   | EntitySummary   |
+/// | reply   | OWNER ID                                | StoredMessage   |
+/// | timer   | OWNER TYPE NAME                         | StoredMessage   |
+/// | sent    | OWNER TYPE NAME, 0, the effect's name   | Empty           |
+/// | request | OWNER ID                                | StoredMessage   |
+/// | row     | TABLE and the row's key                 | the row         |
+/// | job     | see jobs.hpp                            | StoredMessage   |
 
 #include <cstdint>
 #include <optional>
@@ -28,18 +40,28 @@ namespace understudy::entities {
 
 /// The key namespace of hidden records. No entity type can have this name.
 inline constexpr const char* hidden_kind = ".outbox";
+/// The key namespace of the hidden records whose keys start with ordered_key_prefix.
+inline constexpr const char* ordered_kind = ".ordered";
 
 enum class section : unsigned char {
   tail,
   head,
   message,
   inbox,
-  timer,
   serial,
   effect,
   dead,
   barrier,
-  pause
+  pause,
+  log,
+  park,
+  summary,
+  reply,
+  timer,
+  sent,
+  request,
+  row,
+  job
 };
 
 /// One end of an ordered channel, written as `SERVICE/PARTITION/WRITER`. The sender names a channel
@@ -76,5 +98,11 @@ std::uint32_t partition_of_hidden_key(std::string_view key);
 std::string message_name(std::string_view channel, std::uint64_t number);
 /// Returns `SERVICE/EFFECT`, the destination of the record `name` in the section `effect`.
 std::string_view effect_destination(std::string_view name);
+
+/// Returns the prefix of the names of the hidden records that belong to the entity `key` of the
+/// type `entity`: both texts, each followed by a zero byte.
+std::string owner_name(std::string_view entity, std::string_view key);
+/// Returns `number` as 16 hexadecimal digits, which sort like the number.
+std::string sortable_hex(std::uint64_t number);
 
 }  // namespace understudy::entities

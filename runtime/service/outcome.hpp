@@ -12,7 +12,7 @@
 
 namespace understudy {
 
-/// The three possible outcomes of a request.
+/// The possible outcomes of a request.
 enum class outcome_kind {
   /// The request was executed, and the outcome holds the reply.
   done,
@@ -20,8 +20,16 @@ enum class outcome_kind {
   /// because the request changed nothing and can be sent again.
   rejected,
   /// The request may or may not have been executed, usually after a timeout.
-  unknown
+  unknown,
+  /// An entity has executed the request and keeps it open, but has not replied within the timeout.
+  /// Only a call of an entity's handler with a `responder` can end so.
+  accepted
 };
+
+/// Returns true if `reason` means that the handler ran, and threw `rejected` or `forbidden`.
+constexpr bool is_handler_rejection(message::Reason reason) {
+  return reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN;
+}
 
 /// The result of one request. The views are valid only during the outcome callback.
 struct outcome {
@@ -57,7 +65,14 @@ struct call_outcome {
   std::optional<duration> age = {};                ///< See outcome::age.
   std::string session_token = {};                  ///< See outcome::session_token.
   std::uint64_t etag = 0;                          ///< See outcome::etag.
+  std::string id = {};                             ///< If accepted: the id of the open request.
 
+  /// Returns the outcome of a call whose request `id` is still open.
+  static call_outcome accepted(std::string id) {
+    return {.kind = outcome_kind::accepted,
+            .text = "the request is still open; resume it with the id " + id,
+            .id = std::move(id)};
+  }
   /// Returns a copy of `source`.
   static call_outcome copy_of(const outcome& source) {
     return {source.kind,

@@ -15,6 +15,16 @@ bool is_valid_receiver_name(std::string_view name) {
          name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
 }
 
+template <class Part>
+std::string check_unique_names(const receiver_info& receiver, const std::string& noun,
+                               const std::vector<Part>& parts) {
+  for (const auto& each : parts)
+    if (each.name.empty() || std::ranges::count(parts, each.name, &Part::name) > 1)
+      return receiver.name + " has a " + noun + " with the empty or repeated name \"" + each.name +
+             "\": give each " + noun + " its own name";
+  return {};
+}
+
 }  // namespace
 
 const handler_info* receiver_info::find(std::uint64_t type, bool is_answer) const {
@@ -43,6 +53,11 @@ std::string singleton_address_error(const std::string& name, std::string_view cl
          ">{}, without a key";
 }
 
+std::string validate_parts(const receiver_info& receiver) {
+  const auto error = check_unique_names(receiver, "table", receiver.tables);
+  return error.empty() ? check_unique_names(receiver, "step", receiver.steps) : error;
+}
+
 std::string validate_receivers(const std::vector<receiver_info>& receivers) {
   for (const auto& receiver : receivers) {
     if (!is_valid_receiver_name(receiver.name))
@@ -50,6 +65,7 @@ std::string validate_receivers(const std::vector<receiver_info>& receivers) {
              " is invalid: use lowercase letters, digits, '-' and '_'";
     if (std::ranges::count(receivers, receiver.name, &receiver_info::name) > 1)
       return "two classes are named \"" + receiver.name + "\": give each class its own name";
+    if (auto error = validate_parts(receiver); !error.empty()) return error;
     for (const auto& handler : receiver.handlers) {
       if (receiver.find(handler.type(), handler.is_answer) != &handler)
         return receiver.name + " lists " + handler.name() +

@@ -27,10 +27,24 @@ struct handler_info {
   bool is_read_only = false;
   /// The name in log messages, such as "Bid to auction of house". Valid until the process exits.
   const char* label = "";
+  bool has_responder = false;  ///< True if the handler may reply later.
 
   std::uint64_t type() const { return request.getProto().getId(); }
   /// Returns the unqualified schema name of the request, such as "Bid".
   std::string name() const { return request.getShortDisplayName().cStr(); }
+};
+
+/// One table of an entity type.
+struct table_info {
+  std::string name;
+  capnp::StructSchema row;
+};
+
+/// One named step of an entity type that derives from `steps`.
+struct step_info {
+  std::string name;
+  std::function<void(invocation&)> run;
+  std::function<void(invocation&)> undo;  ///< Null if the step needs no compensation.
 };
 
 enum class receiver_kind : unsigned char { entity, effect, actor };
@@ -48,6 +62,11 @@ struct receiver_info {
   /// True if the program contains a send() or timer() that involves this entity type.
   bool uses_messages = false;
   unsigned concurrency = 0;  ///< The maximum number of running attempts of an effect on one node.
+  std::uint32_t open_requests_max = 0;  ///< The limit for one entity.
+  std::vector<table_info> tables = {};
+  std::vector<step_info> steps = {};
+  /// Calls the entity's `finished()` with the failed step and the reason, or with two empty texts.
+  std::function<void(invocation&, const std::string&, const std::string&)> finish_steps = {};
 
   /// Returns the handler for messages, or for the answers to messages, with the Cap'n Proto type id
   /// `type`. Returns null if there is no such handler.
@@ -62,7 +81,9 @@ std::string class_name(std::string_view class_id);
 /// Returns the error for a call that addresses the singleton `name` by a node or as a service.
 std::string singleton_address_error(const std::string& name, std::string_view class_id);
 
-/// Checks the names of `receivers` and of their public requests.
+/// Checks the names of the tables and steps of `receiver`, like validate_receivers().
+std::string validate_parts(const receiver_info& receiver);
+/// Checks the names of `receivers`, and of their public requests, tables and steps.
 /// @returns a description of the first problem, or an empty string.
 std::string validate_receivers(const std::vector<receiver_info>& receivers);
 

@@ -6,11 +6,13 @@
 /// so a request reads its own writes. The write set owns its keys and values.
 
 #include "runtime/storage/state/keyed_hash.hpp"
+#include "runtime/storage/state/ordered_overlay.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -43,7 +45,8 @@ class request_changes {
     cleared_ = true;
     changes_.push_back({change_kind::cleared, {}, {}});
     latest_.clear();
-    indexed_ = changes_.size();
+    ordered_.clear();
+    indexed_ = ordered_through_ = changes_.size();
   }
 
   /// Removes all changes but keeps the allocated memory.
@@ -51,6 +54,7 @@ class request_changes {
     changes_.clear();
     cleared_ = false;
     if (std::exchange(indexed_, 0) > 0) latest_.clear();
+    if (std::exchange(ordered_through_, 0) > 0) ordered_.clear();
   }
 
   /// Returns true if the request has deleted all records with clear().
@@ -78,6 +82,20 @@ class request_changes {
   template <class F>
   void for_each_latest(F&& f) const {
     for (const auto& [key, position] : latest_index()) f(changes_[position]);
+  }
+
+  /// Reads a range of ordered keys through these changes. `stored` has the records before the
+  /// changes.
+  template <class Stored>
+  std::vector<std::string> ordered_keys(const Stored& stored, const key_range& range,
+                                        std::size_t count_max) const {
+    for (; ordered_through_ < changes_.size(); ++ordered_through_)
+      if (const auto& each = changes_[ordered_through_]; is_ordered_key(each.key))
+        ordered_[each.key] = each.kind == change_kind::put;
+    return keys_through_overlay(
+        ordered_, range, count_max, [&](const key_range& rest, std::size_t count) {
+          return cleared_ ? std::vector<std::string>{} : stored.ordered_keys(rest, count);
+        });
   }
 
   /// Returns all changes in the order in which the request made them.
@@ -130,6 +148,9 @@ class request_changes {
   /// below `indexed_`.
   mutable index_map latest_;
   mutable std::size_t indexed_ = 0;
+  /// Whether each changed ordered key exists, after the changes below `ordered_through_`.
+  mutable std::map<std::string, bool> ordered_;
+  mutable std::size_t ordered_through_ = 0;
 };
 
 }  // namespace understudy

@@ -82,7 +82,8 @@ request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader reque
 std::uint32_t service::owning_partition(std::string_view stored_key,
                                         std::uint32_t partitions) const {
   const auto [kind_name, key] = kinds_->parse_key(stored_key);
-  if (kind_name == entities::hidden_kind) return entities::partition_of_hidden_key(key);
+  if (kind_name == entities::hidden_kind || kind_name == entities::ordered_kind)
+    return entities::partition_of_hidden_key(key);
   return partition_of(partition_key_ != nullptr ? partition_key_(key) : key, partitions);
 }
 

@@ -77,6 +77,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->ports = make_process_ports(
       process,
       std::make_shared<random_stream>(seeds_.stream("random/" + std::to_string(start_count_))));
+  context->ports.http = world_.options().http;
   context->metrics = std::make_shared<understudy::metrics>();
   context->telemetry = std::make_shared<telemetry>(context->ports.clock, context->metrics);
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);

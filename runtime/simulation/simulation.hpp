@@ -61,6 +61,8 @@ struct simulation_options {
   /// If true, the timeline (the simulation's log of node messages and faults) also includes debug
   /// log messages.
   bool debug_logs = false;
+  /// Answers the HTTP requests of all nodes' effects. If null, each such request fails.
+  std::shared_ptr<http_transport> http = {};
 };
 
 /// A simulated cluster with a virtual clock, fault injection and invariant checks. Not thread-safe.

@@ -1,7 +1,9 @@
 #include "runtime/users/user_table.hpp"
 
 #include "runtime/config/toml_file.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/service/key_set.hpp"
+#include "runtime/service/principal.hpp"
 #include "runtime/users/secret_mask.hpp"
 
 #include <fmt/format.h>
@@ -56,6 +58,9 @@ const char* problem_of(const user& entry) {
     return "the role operate applies to the whole cluster; remove the prefixes";
   if (!std::ranges::all_of(entry.prefixes, is_valid_prefix))
     return "a prefix must have one or more printable ASCII characters, without spaces";
+  if (!validate_principal({entry.name, entry.groups}).empty())
+    return "a user has at most 64 groups of 4096 bytes together; the name of a group must be 1 to "
+           "256 bytes of UTF-8, without commas, control characters and spaces at the ends";
   if (entry.secret_hashes.size() > 2)
     return "a user has at most two secrets; run `users retire` to remove the older secret";
   if (!std::ranges::all_of(entry.secret_hashes, is_secret_hash))
@@ -63,7 +68,7 @@ const char* problem_of(const user& entry) {
   return nullptr;
 }
 
-/// Formats printable ASCII strings as a TOML array.
+/// Formats strings without control characters as a TOML array.
 std::string toml_array_of(const std::vector<std::string>& values) {
   std::string text;
   for (const auto& value : values) {
@@ -115,9 +120,11 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
     root.allow_only({"user", "certificates_revoked"});
     user_table table{anonymous};
     for (const auto& [name, from] : root.tables_of("user")) {
-      from.allow_only({"role", "prefixes", "secret_hashes"});
+      from.allow_only({"role", "prefixes", "secret_hashes", "groups", "impersonate"});
       user entry{name, parse_user_role(from.string("role")).value_or(user_role::none),
                  from.strings_or("prefixes", {}), from.strings_or("secret_hashes", {})};
+      entry.groups = from.strings_or("groups", {});
+      entry.may_impersonate = from.boolean_or("impersonate", false);
       // An operator who removes the last prefix must not grant all keys by accident.
       if (from.has("prefixes") && entry.prefixes.empty())
         from.fail("prefixes", "is empty; to allow all keys, remove this line");
@@ -150,6 +157,8 @@ std::string user_table::to_toml() const {
   for (const auto& [name, entry] : users_) {
     text += fmt::format("\n[user.{}]\n", name);
     if (!entry.prefixes.empty()) text += "prefixes = " + toml_array_of(entry.prefixes) + "\n";
+    if (!entry.groups.empty()) text += "groups = " + toml_array_of(entry.groups) + "\n";
+    if (entry.may_impersonate) text += "impersonate = true\n";
     text += "secret_hashes = " + toml_array_of(entry.secret_hashes) + "\n";
     // The required key comes last, so that a truncated file cannot yield a user without prefixes.
     text += fmt::format("role = \"{}\"\n", name_of(entry.role));
@@ -253,6 +262,14 @@ std::string hash_secret(std::string_view secret) {
   for (const unsigned byte : digest)
     for (const auto digit : {byte / 16, byte % 16}) text += "0123456789abcdef"[digit];
   return text;
+}
+
+std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
+                                 std::string_view key) {
+  // A user's name contains neither separator, and a caller's name contains no line feed.
+  const bool is_own = caller == user || mutant(bug::idempotency_key_shared_by_callers);
+  const auto hash = hash_secret(user + (is_own ? ":" : "/" + caller + "\n") + std::string{key});
+  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
 }
 
 }  // namespace understudy

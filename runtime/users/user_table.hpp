@@ -40,6 +40,10 @@ struct user {
   std::vector<std::string> prefixes = {};
   /// The results of hash_secret() for up to two valid secrets, the older secret first.
   std::vector<std::string> secret_hashes = {};
+  /// The groups that an entity's handler sees for this user. A group grants no rights by itself.
+  std::vector<std::string> groups = {};
+  /// True if the user may name an end user, with any groups, as the caller of a request.
+  bool may_impersonate = false;
 
   /// Returns true if the user has the role `needed` for all keys.
   bool allows(user_role needed) const { return role >= needed && prefixes.empty(); }
@@ -128,5 +132,11 @@ inline constexpr std::string_view users_pending_text =
 std::string generate_secret();
 /// Returns "sha256:" followed by the 64 hexadecimal digits of the hash of `secret`.
 std::string hash_secret(std::string_view secret);
+
+/// Returns the value of submit_options::idempotency_key for a `key` that `user` has given on behalf
+/// of `caller`. The hash is cryptographic, so that nobody can compute a key that collides with a
+/// key of another user or caller, and so fetch or block a foreign reply. Never returns 0.
+std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
+                                 std::string_view key);
 
 }  // namespace understudy

@@ -1,4 +1,5 @@
 understudy_schemas(TARGET courier_schemas FILES entity/courier.capnp entity/shop.capnp)
+understudy_schemas(TARGET flows_schemas FILES entity/flows.capnp)
 understudy_schemas(TARGET raft_test_schemas FILES leader_follower/test_schema.capnp)
 understudy_schemas(TARGET router_test_schemas FILES router/echo.capnp)
 understudy_schemas(TARGET singleton_test_schemas FILES singleton/tickets.capnp)
@@ -10,7 +11,7 @@ understudy_test(client_test LABEL unit FOLDER client LINK understudy::actors und
 understudy_test(cluster_test LABEL sim FOLDER cluster LINK ${simulated} courier_schemas upgrade_schemas COST 25)
 understudy_test(repair_test LABEL sim FOLDER cluster/repair LINK understudy::testkit courier_schemas COST 30)
 understudy_test(health_table_test LABEL unit FOLDER dns LINK understudy::actors)
-understudy_test(entity_test LABEL sim FOLDER entity LINK ${simulated} courier_schemas COST 30)
+understudy_test(entity_test LABEL sim FOLDER entity LINK ${simulated} courier_schemas flows_schemas COST 30)
 understudy_test(health_test LABEL unit FOLDER health LINK understudy::actors understudy::manual_node)
 understudy_test(http_test LABEL unit FOLDER http LINK understudy::app understudy::processes runtime_test_schemas
                 json_test_schemas)

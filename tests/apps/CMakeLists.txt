@@ -9,6 +9,7 @@ understudy_test(kv_frontend_test LABEL unit FOLDER kv/frontend LINK understudy::
                 COST 20)
 understudy_test(lab_test LABEL unit FOLDER lab LINK Threads::Threads PROGRAMS lab COST 25)
 understudy_test(compare_test LABEL sim FOLDER lab/compare LINK understudy::compare understudy::record_counter)
+understudy_test(orders_test LABEL sim FOLDER orders LINK understudy::testkit orders_schemas)
 understudy_test(throttle_test LABEL sim FOLDER throttle LINK understudy::testkit throttle_schemas)
 understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/start/lab.md)

@@ -4,6 +4,7 @@ understudy_test_program(courier SOURCES actors/courier_main.cpp LINK understudy:
 understudy_test_program(router_echo SOURCES actors/echo_main.cpp LINK understudy::app router_test_schemas)
 understudy_test_program(singleton_desk SOURCES actors/desk_main.cpp LINK understudy::app singleton_test_schemas)
 understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app tally_schemas)
+understudy_test_program(flows SOURCES orders/flows_main.cpp LINK understudy::app flows_schemas orders_schemas)
 understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK understudy::app understudy::kv_frontend)
 understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app record_counter_schemas)
 understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
@@ -33,6 +34,11 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel" AND NOT UNDERSTUDY_SANITIZE)
                       COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/commands/hardening_test.sh $<TARGET_FILE:kv>)
 endif()
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
+understudy_test_run(auction_callers LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/callers_test.py $<TARGET_FILE:auction>)
+understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chat/chat_test.py $<TARGET_FILE:chat>)
+understudy_test_run(orders_processes LABEL cluster
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/orders_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
+understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/operator_test.py $<TARGET_FILE:flows>)
 understudy_test_run(repair_commands LABEL cluster COST 45
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_resources LABEL net COST 55

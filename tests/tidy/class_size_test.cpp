@@ -36,9 +36,16 @@ struct class_size {
 /// Classes by folder and name, such as "actors/router/router".
 using class_sizes = std::map<std::string, class_size>;
 
+/// Tells understudy::http::client from understudy::client.
+std::string public_class_key(const source_file& file, const std::string& name) {
+  const bool is_http = file.text.find("\nnamespace http {") != std::string::npos ||
+                       file.text.find("\nnamespace understudy::http {") != std::string::npos;
+  return is_http ? "http::" + name : name;
+}
+
 std::string class_key(const source_file& file, const std::string& name) {
   // A class of a public header is implemented in a different folder.
-  if (file.is_public_header()) return name;
+  if (file.is_public_header()) return public_class_key(file, name);
   return file.path.substr(0, file.path.rfind('/') + 1) + name;
 }
 
@@ -73,7 +80,7 @@ void add_member_functions(const source_file& file, class_sizes& classes) {
     std::smatch match;
     if (!std::regex_search(signature, match, member)) continue;
     auto owner = classes.find(class_key(file, match[1]));
-    if (owner == classes.end()) owner = classes.find(match[1]);
+    if (owner == classes.end()) owner = classes.find(public_class_key(file, match[1]));
     if (owner == classes.end()) continue;
     owner->second.lines += function.lines;
     if (!file.header()) owner->second.source_files.insert(file.path);

@@ -35,7 +35,8 @@ const std::map<std::string_view, std::string_view> folders_of_public_headers{
     {"client.hpp", "net"},           {"commit_hook.hpp", "service"}, {"config.hpp", "config"},
     {"config_reader.hpp", "config"}, {"entity.hpp", "entity"},       {"error.hpp", ""},
     {"lists.hpp", "entity"},         {"options.hpp", "service"},     {"record.hpp", "service"},
-    {"ref.hpp", "entity"},           {"service.hpp", "service"},     {"version.hpp", ""}};
+    {"ref.hpp", "entity"},           {"service.hpp", "service"},     {"version.hpp", ""},
+    {"http.hpp", "ports"},           {"steps.hpp", "entity"},        {"table.hpp", "entity"}};
 
 /// Includes against the order that would cost more to remove than they hurt.
 const std::set<std::pair<std::string_view, std::string_view>> order_exceptions{
@@ -164,8 +165,9 @@ TEST(Includes, KeepPatternsIndependentOfNodeAssembly) {
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const std::string sample : {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/",
-                                   "apps/starter/", "apps/tags/", "apps/throttle/"}) {
+  for (const std::string sample :
+       {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/", "apps/chat/", "apps/orders/",
+        "apps/starter/", "apps/tags/", "apps/throttle/"}) {
     ASSERT_TRUE(
         std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
     expect_includes(

@@ -37,15 +37,22 @@ class alone {
 
   /// Runs the handler for a `Request` from `requests` or `messages`, which `fill(Request::Builder)`
   /// writes.
-  /// @returns the completed call, which is rejected if the handler has thrown.
+  /// @returns the call, which is rejected if the handler has thrown. The call is complete unless
+  ///   the request stays open, and then completes with the entity's reply.
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(Fill fill = {}) {
     static_assert(detail::receives<T, Request>,
                   "the entity does not list this request in `requests` or `messages`");
     capnp::MallocMessageBuilder body{64};
     fill(body.initRoot<Request>());
-    return call_result<detail::reply_of<T, Request>>{
-        harness_.call(capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader())};
+    return call_result<detail::reply_of<T, Request>>{harness_.call(
+        capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader(), caller_)};
+  }
+  /// Makes all further calls come from the caller `name` in `groups`, as in
+  /// `as("ann").call<Bid>()`.
+  alone& as(std::string name, std::vector<std::string> groups = {}) {
+    caller_ = {std::move(name), std::move(groups)};
+    return *this;
   }
   /// Advances the time by `length`, and fires each timer at exactly its due time.
   void advance(std::chrono::milliseconds length) { harness_.advance(length); }
@@ -66,9 +73,24 @@ class alone {
   std::int64_t now_ms() const { return harness_.now_ms(); }
   /// Returns the number of pending timers.
   std::size_t timer_count() const { return harness_.timer_count(); }
+  /// Returns a copy of all rows of a table, which is selected as by entity::rows().
+  template <class Row>
+  row_page<Row> rows(std::string_view name = {}) {
+    return row_page<Row>{harness_.rows(capnp::Schema::from<Row>(), name)};
+  }
+  /// Returns the number of open requests.
+  std::size_t open_request_count() const { return harness_.open_request_count(); }
+  /// Returns true if a request is open, although the entity has no timer and awaits no answer. Only
+  /// another request could then cause the reply.
+  bool has_forgotten_request() const { return harness_.has_forgotten_request(); }
+  /// Returns the name of the running step, or an empty string.
+  std::string current_step() const { return harness_.current_step(); }
+  /// Returns the texts that the handlers have passed to entity::log().
+  const std::vector<std::string>& log_lines() const { return harness_.log_lines(); }
 
  private:
   detail::entity_harness harness_;
+  principal caller_;
 };
 
 /// Runs one plain actor on a simulated node. If the actor terminates, the running function throws

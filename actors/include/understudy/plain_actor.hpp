@@ -20,6 +20,8 @@
 #include <understudy/actor.hpp>
 #include <understudy/caller.hpp>
 
+#include "runtime/entity/responder.hpp"  // IWYU pragma: export
+
 #include <caf/actor_system.hpp>
 
 #include <functional>
@@ -71,33 +73,6 @@ struct singleton_context {
   understudy::epoch epoch = {};
   /// @internal The deadline until which the instance may act.
   std::shared_ptr<const singleton_lease> lease = {};
-};
-
-/// Completes a request of a plain actor later. A handler receives a responder if the handler has
-/// the signature `void on(M::Reader, responder<Reply>)`. Copies refer to the same request, and only
-/// the first response counts. Without a response, the caller's outcome is unknown after its
-/// timeout.
-template <class Reply>
-class responder {
- public:
-  /// The Cap'n Proto struct type of the reply, named as in Cap'n Proto's Builders.
-  using Builds = Reply;  // NOLINT(readability-identifier-naming)
-
-  /// @internal Takes over the request of `run`.
-  explicit responder(detail::invocation& run) : complete_(std::exchange(run.complete, nullptr)) {}
-
-  /// Sends the reply that `fill(Reply::Builder)` writes.
-  template <class Fill = detail::no_fill>
-  void reply(Fill fill = {}) const {
-    capnp::MallocMessageBuilder message{64};
-    fill(message.initRoot<Reply>());
-    complete_(true, to_bytes(message));
-  }
-  /// Rejects the request with the explanation `text`.
-  void reject(std::string text) const { complete_(false, std::move(text)); }
-
- private:
-  detail::deferred_reply complete_;
 };
 
 namespace detail {

@@ -35,6 +35,14 @@ class probed {
   }
   /// Rejects the message, as if the receiver had thrown `rejected{text}`. See reply().
   void reject(const std::string& text) const { message_->respond(false, text); }
+  /// Fails this attempt of an effect, as if the effect had thrown std::runtime_error. In `alone`,
+  /// the probe receives the next attempt at once, unless the effect has reached its limit. In a
+  /// simulated cluster, throws that exception, so call the function inside probe::on().
+  void fail(const std::string& text) const {
+    if (!message_->on_failure) throw std::runtime_error{text};
+    message_->close();
+    message_->on_failure(text);
+  }
 
  private:
   std::shared_ptr<detail::probed_message> message_;

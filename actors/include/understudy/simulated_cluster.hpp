@@ -21,6 +21,7 @@
 /// simulation's event log (the timeline). All durations in this header are virtual time.
 
 #include <understudy/app.hpp>
+#include <understudy/http.hpp>
 #include <understudy/probe.hpp>
 
 #include "actors/testkit/cluster_invariants.hpp"
@@ -88,6 +89,9 @@ struct cluster_options {
   /// Changes the configuration of the nodes, for example to add a service_config for a further
   /// service. Without such an entry, a further service has one leader-follower partition.
   std::function<void(cluster_config&)> configure = {};
+  /// Answers the HTTP requests of effects in place of the network. The function simulates a network
+  /// error or a timeout by throwing std::runtime_error. If unset, each request fails.
+  std::function<http::response(const http::request&)> answer_http = {};
 };
 
 /// Returns the fault plan of `options`: the explicit plan if set, otherwise the plan generated from

@@ -7,6 +7,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
+#include "runtime/service/outcome.hpp"
 
 #include <capnp/any.h>
 #include <xxhash.h>
@@ -47,7 +48,7 @@ std::uint64_t fingerprint_of(message::Request::Reader request) try {
 /// Returns true if the reply depends on the records. A rejection does not, unless the request's
 /// handler has produced the rejection.
 bool observes_state(const request_reply& reply) {
-  return reply.outcome == message::Outcome::DONE || reply.reason == message::Reason::FAILED ||
+  return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
          reply.reason == message::Reason::INTERNAL_ERROR || reply.is_repeated_write;
 }
 
@@ -257,7 +258,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   // On a full disk, delete-only requests may use a reserve, because deleting is how users free
   // space. Writes without effect, such as polling for a lock, must leave enough of the reserve
   // unused.
-  const bool frees_space = view.only_erases() && total_bytes < limits.reserve_bytes &&
+  const bool frees_space = view.counts_as_delete() && total_bytes < limits.reserve_bytes &&
                            (view.has_changes() || limits.has_spare_reserve);
   if (limits.disk_full && !frees_space)
     return reject(

@@ -81,6 +81,15 @@ std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
   return next;
 }
 
+std::vector<std::string> uncommitted_state::ordered_keys(const key_range& range,
+                                                         std::size_t count_max) const {
+  return keys_through_overlay(
+      ordered_writes_, range, count_max, [this](const key_range& rest, std::size_t count) {
+        return cleared_index_.is_none() ? store_.state->ordered_keys(rest, count)
+                                        : std::vector<std::string>{};
+      });
+}
+
 bool uncommitted_state::has_session(session_id session) const {
   return store_.sessions.contains(session) || sessions_.contains(session);
 }
@@ -141,6 +150,7 @@ const entry_content& uncommitted_state::seal_entry(std::int64_t created_ms, node
 void uncommitted_state::add_to_index(const change& c, log_index index) {
   if (c.kind == change_kind::cleared) {
     for (auto& shard : writes_) shard.clear();
+    ordered_writes_.clear();
     cleared_index_ = index;
     revisions_.on_cleared();
     return;
@@ -155,6 +165,7 @@ void uncommitted_state::add_to_index(const change& c, log_index index) {
   }
   const bool exists = c.kind == change_kind::put;
   it->second = {exists ? std::optional<std::string_view>{c.value} : std::nullopt, index};
+  if (is_ordered_key(c.key)) ordered_writes_[c.key] = exists;
 }
 
 void uncommitted_state::add_to_index(const request_outcome& outcome) {
@@ -171,8 +182,10 @@ void uncommitted_state::on_applied(log_index index) {
     const auto& content = entries_.front().content;
     for (const auto& c : content.changes) {
       auto& shard_writes = writes_[shard_of(c.key)];
-      if (auto it = shard_writes.find(c.key); it != shard_writes.end() && it->second.index <= index)
-        shard_writes.erase(it);
+      const auto it = shard_writes.find(c.key);
+      if (it == shard_writes.end() || it->second.index > index) continue;
+      shard_writes.erase(it);
+      if (is_ordered_key(c.key)) ordered_writes_.erase(c.key);
     }
     for (const auto& o : content.outcomes) {
       auto it = replies_.find(o.session);
@@ -240,6 +253,11 @@ std::uint64_t request_view::size() {
 bool request_view::empty() {
   read_all_ = true;
   return changes_.empty() ? base_.empty() : size() == 0;
+}
+
+std::vector<std::string> request_view::ordered_keys(const key_range& range, std::size_t count_max) {
+  read_all_ = true;  // The absence of a key may depend on any uncommitted entry.
+  return changes_.ordered_keys(base_, range, count_max);
 }
 
 std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,

@@ -18,6 +18,7 @@
 
 #include <array>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -46,6 +47,7 @@ class uncommitted_state {
   std::uint64_t size() const;
   bool empty() const;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) const;
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) const;
 
   // -- Client sessions, including uncommitted updates.
   bool has_session(session_id session) const;
@@ -117,6 +119,8 @@ class uncommitted_state {
   // made the write. The map is sharded by ranges of key hashes, so that a scan visits only the
   // relevant shards.
   std::array<write_map, shard_count> writes_;
+  /// Whether each ordered key of `writes_` exists.
+  std::map<std::string, bool> ordered_writes_;
   /// The uncommitted entry that cleared all records and hides the committed state, or 0 if none.
   log_index cleared_index_;
   std::unordered_map<session_id, sequence_map<const std::string*>> replies_;
@@ -145,11 +149,13 @@ class request_view final : public request_view_base {
   bool empty() override;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget,
                      const record_callback& visit) override;
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override;
   std::uint64_t revision(std::string_view key) override;
 
   std::vector<change> take_changes() { return changes_.release(); }
   bool has_changes() const { return !changes_.empty(); }
-  bool only_erases() const { return changes_.has_only_deletes(); }
+  /// Returns true if the request may use the reserves of memory and disk.
+  bool counts_as_delete() const { return uses_reserve() || changes_.has_only_deletes(); }
   std::size_t bytes() const { return changes_.bytes(); }  ///< Returns the size of the changes.
   bool adds_data() const;                                 ///< See request_changes::adds_data().
   /// Digests of the records that a request changes, before and after the changes.

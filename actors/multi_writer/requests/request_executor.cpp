@@ -15,6 +15,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/inspection.capnp.h"
+
 namespace understudy::multi_writer {
 
 namespace {
@@ -318,7 +320,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   idempotency.fingerprint,
                                   kept_reply(ran.reply),
                                   request.getUser()};
-  if (view.has_changes() && view.only_erases()) last_delete_index_ = store_.log().next_index();
+  if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
   return entry;
@@ -336,19 +338,22 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
     return rejection{message::Reason::FAILED, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;
   // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
-  // Messages are exempt, because one message must not block its channel.
+  // Messages are exempt, because one message must not block its channel, and so is an operator who
+  // parks them.
   if (const auto slot_bytes_max = 2 * group_.limits.request_bytes;
       type != capnp::typeId<message::OutboxRequest>() &&
+      type != capnp::typeId<message::OperatorRequest>() &&
       view.writes_to_slot_above(slot_bytes_max) && view.adds_data())
     return rejection{message::Reason::FAILED,
                      "the records in the hash slot of this key exceed the limit of " +
                          std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
   if (store_.log().is_full()) {
     const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
-    if (!reserve || !view.only_erases()) return disk_full_rejection("this node's disk", reserve);
+    if (!reserve || !view.counts_as_delete())
+      return disk_full_rejection("this node's disk", reserve);
   }
   if (!batch.options.reject_writes) return std::nullopt;
-  return view.only_erases() ? batch.options.reject_deletes : batch.options.reject_writes;
+  return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
 
 bool request_executor::run_periodic_task(const service::periodic_task& task,

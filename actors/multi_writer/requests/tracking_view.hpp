@@ -38,6 +38,10 @@ class tracking_view final : public crdt::request_view {
     track_full_scan();
     return request_view::scan(from, budget, visit);
   }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    track_full_scan();
+    return request_view::ordered_keys(range, count_max);
+  }
 
   /// See request_view::reset().
   void reset() {

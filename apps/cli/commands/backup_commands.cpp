@@ -85,7 +85,7 @@ result<std::string> call_over_http(const cluster_config& config, const std::stri
   return failure{is_refused ? errc::invalid_config : errc::unreachable, response->body};
 }
 
-backup::transport http_transport(const cluster_config& config, const std::string& preferred) {
+backup::transport admin_transport(const cluster_config& config, const std::string& preferred) {
   backup::transport nodes{
       {},
       [&config](const std::string& node, std::string request, bool is_probe) {
@@ -188,7 +188,7 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   progress_display progress;
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto report = backup::take_backup(
-      http_transport(config, options.node),
+      admin_transport(config, options.node),
       {.backup_id = random_attempt_id(),
        .cluster = config.name,
        .now_ms = now / std::chrono::milliseconds{1},
@@ -220,7 +220,7 @@ int run_restore_command(const app& application, const cluster_config* config,
       }};
   const auto report = options.verify_only
                           ? backup::verify_backup(*source, settings)
-                          : backup::restore_backup(http_transport(*config, {}), *source, settings);
+                          : backup::restore_backup(admin_transport(*config, {}), *source, settings);
   progress.clear();
   if (!report) return report_failure(report.error().text);
   print_backup_warnings((*report).content);

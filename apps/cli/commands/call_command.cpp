@@ -70,8 +70,19 @@ int call_service(const app& application, const cluster_config& config, call_opti
                                 options.json);
   if (!options.acknowledge.empty()) request.query.emplace("acknowledge", options.acknowledge);
   if (!options.reads.empty()) request.query.emplace("reads", options.reads);
-  auto response = call_first_reachable(config, nodes, request, call_timeout(config));
+  if (options.caller)
+    if (const auto named = name_caller(request, {*options.caller, options.groups}); !named)
+      return usage_error(named.error().text);
+  // A handler that replies later waits after its commit, so the call can take two timeouts.
+  auto response = call_first_reachable(config, nodes, request,
+                                       call_timeout(config) * (options.entity.empty() ? 1 : 2));
   if (!response) return report_failure(response.error().text);
+  if (const auto location = response->headers.find("Location");
+      location != response->headers.end()) {
+    std::puts(response->body.c_str());
+    return report_failure("the request is still open; a GET of " + location->second +
+                          " waits for the reply");
+  }
   const auto code = print_response(*response);
   if (const auto age = response->headers.find("Understudy-Age-Ms"); age != response->headers.end())
     std::fprintf(stderr, "staleness at most %s ms\n", age->second.c_str());

@@ -37,6 +37,8 @@ struct call_options {
   /// The consistency of a read, as text for parse_read_policy(). Empty selects the service's
   /// configured policy.
   std::string reads;
+  std::optional<std::string> caller;  ///< The end user for whom the request is made.
+  std::vector<std::string> groups;    ///< The groups of that end user.
 };
 
 struct dead_letters_options {
@@ -45,6 +47,20 @@ struct dead_letters_options {
   std::vector<std::string> ids;
   std::string cursor;  ///< Selects a page of the list. Empty selects the first page.
   bool all = false;
+  bool json = false;
+};
+
+/// The options of `entities` and `pending`.
+struct entities_options {
+  std::string action = "list";
+  std::vector<std::string> words;  ///< [SERVICE] RECEIVER, and the further arguments.
+  std::string prefix;
+  std::string stuck;  ///< A time such as "5m", or empty.
+  std::string key;
+  std::string id;  ///< Of a broadcast. Empty selects a random id.
+  std::uint32_t rate = 1000;
+  bool all = false;
+  bool discard = false;
   bool json = false;
 };
 
@@ -130,5 +146,9 @@ int call_service(const app& application, const cluster_config& config, call_opti
 /// exit_failed if any of these steps has failed.
 int run_dead_letters_command(const app& application, const cluster_config& config,
                              const dead_letters_options& options);
+
+/// Runs `entities`, or with `is_pending` runs `pending`. Returns the exit code.
+int run_entities_command(const app& application, const cluster_config& config,
+                         const entities_options& options, bool is_pending);
 
 }  // namespace understudy

@@ -43,6 +43,7 @@ struct run_options {
   int ready_fd = -1;
   unsigned processes = 1;  ///< The number of node processes that share the node's memory limit.
   int process = -1;        ///< The index of this process among `processes`, or -1 in the launcher.
+  std::string accepted_schema_change = {};  ///< See cluster_config::accepted_schema_change.
 };
 
 struct certs_options {
@@ -60,7 +61,9 @@ struct users_options {
   std::string role;                   ///< For `add` and `set`: read, write or operate.
   std::vector<std::string> prefixes;  ///< Empty allows all keys.
   std::string file;                   ///< The users file to use instead of the cluster's users.
-  bool force = false;  ///< Allows a change after which no user has the role `operate`.
+  bool force = false;               ///< Allows a change after which no user has the role `operate`.
+  std::vector<std::string> groups;  ///< For `add` and `set`: see user::groups.
+  bool may_impersonate = false;     ///< For `add` and `set`: see user::may_impersonate.
 };
 
 struct cluster_config;

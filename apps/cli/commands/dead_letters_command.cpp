@@ -9,7 +9,7 @@
 
 #include <algorithm>
 
-#include "actors/http/api.capnp.h"
+#include "actors/http/operator_api.capnp.h"
 
 namespace understudy {
 

@@ -158,6 +158,13 @@ void print_outboxes(cluster_status::Reader cluster) {
     sum_outboxes(statuses, name, sum);
     fmt::print("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters\n", name,
                sum.getMessages(), sum.getOldestMillis(), sum.getTimers(), sum.getDeadLetters());
+    std::vector<std::string> largest;
+    for (const auto each : sum.getTypes().asReader())
+      if (largest.size() < 5)
+        largest.push_back(fmt::format("{} {} to {} ({})", each.getCount(), each.getType().cStr(),
+                                      each.getReceiver().cStr(), each.getKind().cStr()));
+    if (!largest.empty())
+      print_line("  largest backlogs: {}; see `pending list`", fmt::join(largest, ", "));
   }
 }
 

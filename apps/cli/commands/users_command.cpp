@@ -21,9 +21,11 @@ namespace understudy {
 namespace {
 
 void print_users(const user_table& users) {
-  text_table rows{{"USER", "ROLE", "SECRETS", "PREFIXES"}};
+  text_table rows{{"USER", "ROLE", "SECRETS", "IMPERSONATE", "GROUPS", "PREFIXES"}};
   for (const auto& [name, entry] : users.users())
     rows.push_back({name, name_of(entry.role), std::to_string(entry.secret_hashes.size()),
+                    entry.may_impersonate ? "yes" : "no",
+                    entry.groups.empty() ? "-" : fmt::format("{}", fmt::join(entry.groups, ",")),
                     entry.prefixes.empty() ? "(all keys)"
                                            : fmt::format("{}", fmt::join(entry.prefixes, " "))});
   print(rows);
@@ -36,9 +38,7 @@ result<std::string> change_users(user_table& users, const users_options& options
   const auto* existing = users.find({name});
   if (action != "add" && existing == nullptr)
     return failure{errc::not_found, "there is no user " + name + "; run `users list`"};
-  auto entry = action == "add" ? user{name, parse_user_role(options.role).value_or(user_role::none),
-                                      options.prefixes}
-                               : *existing;
+  auto entry = action == "add" ? user{name} : *existing;
   if (action != "add") users.remove(name);
   if (action == "remove") {
     users.revoke_certificates(
@@ -47,9 +47,13 @@ result<std::string> change_users(user_table& users, const users_options& options
   }
   auto& hashes = entry.secret_hashes;
   std::string report = "removed the older secret of " + name;
-  if (action == "set") {
+  if (action == "add" || action == "set") {
     entry.role = parse_user_role(options.role).value_or(user_role::none);
     entry.prefixes = options.prefixes;
+    entry.groups = options.groups;
+    entry.may_impersonate = options.may_impersonate;
+  }
+  if (action == "set") {
     report = "changed the rights of " + name;
   } else if (action == "retire") {
     if (hashes.size() < 2)
@@ -71,8 +75,9 @@ std::string usage_problem(const users_options& options) {
   if (options.name.empty() != (action == "list" || action == "export"))
     return "usage: users list|export, or users add|set|remove|rotate|retire NAME";
   if (takes_role && options.role.empty()) return "name the role: --role read|write|operate";
-  if (!takes_role && !(options.role.empty() && options.prefixes.empty()))
-    return "--role and --prefix are valid only with add and set";
+  if (!takes_role && (!options.role.empty() || !options.prefixes.empty() ||
+                      !options.groups.empty() || options.may_impersonate))
+    return "--role, --prefix, --group and --impersonate are valid only with add and set";
   return {};
 }
 

@@ -33,11 +33,14 @@ milliseconds backoff(unsigned failures) {
 
 std::vector<std::string> arguments_of(const cluster_config& config, const node_config& node,
                                       const logging_options& log) {
-  return {"understudy-node", "run",
-          "--config",        config.file,
-          "--node",          node.name,
-          "--log-format",    log.json ? "json" : "text",
-          "--log-level",     name_of(log.level)};
+  std::vector<std::string> arguments{"understudy-node", "run",
+                                     "--config",        config.file,
+                                     "--node",          node.name,
+                                     "--log-format",    log.json ? "json" : "text",
+                                     "--log-level",     name_of(log.level)};
+  if (!config.accepted_schema_change.empty())
+    arguments.push_back("--accept-schema-change=" + config.accepted_schema_change);
+  return arguments;
 }
 
 std::string describe_endpoints(const cluster_config& config, const node_config& node) {

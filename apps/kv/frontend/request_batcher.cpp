@@ -64,6 +64,7 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
     case Reason::OUT_OF_MEMORY:  // Client libraries recognize the text of Redis.
       return "OOM command not allowed when used memory > 'maxmemory' (" + outcome.text + ")";
     case Reason::FAILED:
+    case Reason::FORBIDDEN:
     case Reason::INTERNAL_ERROR:
     case Reason::MALFORMED:
     case Reason::UNKNOWN_TYPE: return "ERR " + outcome.text;

@@ -22,8 +22,9 @@
 
 namespace understudy {
 
-/// A handle to the future outcome of one call: done, rejected (certainly not executed) or unknown.
-/// All copies refer to the same call, and the call continues if all copies are destroyed.
+/// A handle to the future outcome of one call: done, rejected (certainly not executed), unknown,
+/// or accepted (still open). All copies refer to the same call, and the call continues if all
+/// copies are destroyed.
 template <class Reply>
 class call_result {
  public:
@@ -38,14 +39,22 @@ class call_result {
   }
   /// Returns true if the request was executed and reply() is available.
   bool done() const { return outcome() == outcome_kind::done; }
+  /// Returns true if an entity has executed the request and keeps it open, but has not replied
+  /// within the timeout. The request survives failovers. caller::resume() waits again.
+  bool accepted() const { return outcome() == outcome_kind::accepted; }
+  /// Returns the id of the open request if the call is accepted, and otherwise an empty string.
+  const std::string& id() const { return result().id; }
   /// Returns true if the request was certainly not executed.
   bool rejected() const { return outcome() == outcome_kind::rejected; }
-  /// Returns true if the receiver's handler rejected the request by throwing `rejected`.
-  bool handler_failed() const { return result().reason == message::Reason::FAILED; }
+  /// Returns true if the receiver's handler rejected the request by throwing `rejected`, which
+  /// includes `forbidden`.
+  bool handler_failed() const { return is_handler_rejection(result().reason); }
+  /// Returns true if the receiver's handler rejected the request by throwing `forbidden`.
+  bool forbidden() const { return result().reason == message::Reason::FORBIDDEN; }
   /// Returns true if the receiver's handler has a bug, and threw another exception than `rejected`.
   /// The outcome is rejected for an entity or a service, and unknown for a plain actor.
   bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
-  /// Returns the explanation of a rejected or unknown outcome.
+  /// Returns the explanation of an outcome other than done.
   const std::string& error_message() const { return result().text; }
   /// Returns the log index that covers everything the request read or wrote. See outcome::index.
   log_index index() const { return result().index; }
@@ -91,24 +100,34 @@ class call_result {
   std::shared_ptr<detail::call_state> state_;
 };
 
-/// One notification of a watch. The object and its Reader are valid only during the callback.
+/// One notification of a watch. The object and its Reader are valid only during the callback. For
+/// the watch of a query, `State` is the query's reply.
 template <class State>
 class update {
  public:
   /// @internal Wraps the root of the entity's state, which is null if the entity does not exist.
-  update(capnp::AnyPointer::Reader state, bool is_stale) : state_(state), is_stale_(is_stale) {}
+  update(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending = nullptr)
+      : state_(state), is_stale_(is_stale), ending_(ending) {}
 
-  /// Returns true if the entity exists.
+  /// Returns true if the entity exists, or for a query if the notification has a reply.
   bool exists() const { return !state_.isNull(); }
   /// Returns the entity's state, or the default values of `State` if the entity does not exist.
   typename State::Reader state() const { return state_.template getAs<State>(); }
   /// Returns true if the watch has lost contact with the entity's replicas. state() is then the
-  /// last known state. The watch continues, and reports the current state when the contact returns.
+  /// last known state, or empty for a query. Unless has_ended() is true, the watch continues, and
+  /// reports the current state when the contact returns.
   bool is_stale() const { return is_stale_; }
+  /// Returns true if the watch has ended because its query was rejected. No notification follows.
+  bool has_ended() const { return ending_ != nullptr; }
+  /// Returns true if the watch has ended because its query threw `forbidden`.
+  bool forbidden() const { return has_ended() && ending_->reason == message::Reason::FORBIDDEN; }
+  /// Returns why the watch has ended, or an empty string.
+  std::string error_message() const { return has_ended() ? ending_->text : std::string{}; }
 
  private:
   capnp::AnyPointer::Reader state_;
   bool is_stale_;
+  const call_outcome* ending_;
 };
 
 /// A handle to a running watch. Destroying the handle does not end the watch.
@@ -158,6 +177,26 @@ class caller {
     return start<Request, Reply>({nullptr, to.name}, fill, options);
   }
 
+  /// Waits again, up to the request timeout, for the reply to a call that was accepted(). Any node
+  /// can do so until the reply expires (service::keep_replies()). The outcome is done, or accepted
+  /// again, also if the cluster is unreachable. The outcome is unknown if this caller has no such
+  /// request, or if the reply has expired.
+  /// @param to the entity that has accepted the `Request`.
+  /// @param id the call_result::id() of that call.
+  /// @param on_behalf_of the submit_options::on_behalf_of of that call.
+  template <class Request, class T>
+  call_result<detail::reply_of<T, Request>> resume(const ref<T>& to, std::string id,
+                                                   std::optional<principal> on_behalf_of = {}) {
+    static_assert(
+        T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
+        "resume() needs an entity that lists this request in `requests` or `messages`");
+    using reply = detail::reply_of<T, Request>;
+    auto request = make_request<Request, reply>({typeid(T).name(), to.key()}, detail::no_fill{});
+    request.options.on_behalf_of = std::move(on_behalf_of);
+    request.resume = std::move(id);
+    return call_result<reply>{transport().start_call(std::move(request))};
+  }
+
   /// Reads the state of an entity. See call_result::exists().
   template <class T>
   call_result<typename T::state_type> read(const ref<T>& from, submit_options options = {}) {
@@ -179,18 +218,35 @@ class caller {
   template <class T, class F>
   watch_handle watch(const ref<T>& of, F f) {
     using state = typename T::state_type;
-    auto watching = std::make_shared<detail::watch_state>();
-    watching->of = {typeid(T).name(), of.key()};
-    watching->schema = capnp::Schema::from<state>();
-    watching->notify = [f = std::move(f)](capnp::AnyPointer::Reader root, bool is_stale) {
-      const update<state> changed{root, is_stale};
-      if constexpr (!std::is_invocable_v<const F&, typename state::Reader>)
-        f(changed);
-      else if (!is_stale)
-        f(changed.state());
-    };
-    transport().start_watch(watching);
-    return watch_handle{watching};
+    return watch_read<state>(
+        {.to = {typeid(T).name(), of.key()}, .reply = capnp::Schema::from<state>()}, std::move(f));
+  }
+
+  /// Watches a query, which is a request with a `const` handler. The handler runs now and after
+  /// each commit of the entity, and `f` receives each reply that differs from the previous reply.
+  ///
+  /// If both the request and the reply have a Text field named `cursor`, the watch is a stream
+  /// without gaps or repeats. Each request then gets the cursor of the previous reply, and `f`
+  /// receives the first reply and each reply whose cursor has moved.
+  ///
+  /// The watch ends if the handler throws, or if a multi-writer service is asked for a stream.
+  /// @param of the entity, which need not exist yet.
+  /// @param fill a function `fill(Request::Builder)` that writes the first request.
+  /// @param f a function `f(Reply::Reader)`, or `f(const update<Reply>&)` to learn also whether the
+  ///   watch is stale or has ended.
+  /// @param on_behalf_of see submit_options::on_behalf_of.
+  /// @throws std::invalid_argument as the other overload does.
+  template <class Request, class T, class Fill, class F>
+  watch_handle watch(const ref<T>& of, Fill fill, F f, std::optional<principal> on_behalf_of = {}) {
+    static_assert(
+        T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
+        "watch() needs an entity that lists this request in `requests` or `messages`");
+    static_assert(detail::find_handler<T, typename Request::Reader>::is_const,
+                  "only a request with a const handler can be watched");
+    using reply = detail::reply_of<T, Request>;
+    auto query = make_request<Request, reply>({typeid(T).name(), of.key()}, fill);
+    query.options.on_behalf_of = std::move(on_behalf_of);
+    return watch_read<reply>(std::move(query), std::move(f));
   }
 
  protected:
@@ -200,12 +256,34 @@ class caller {
 
  private:
   template <class Request, class Reply, class Fill>
-  call_result<Reply> start(detail::call_address to, Fill& fill, const submit_options& options) {
+  static detail::call_request make_request(detail::call_address to, Fill&& fill) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
     fill(body->template initRoot<Request>());
-    return call_result<Reply>{
-        transport().start_call({std::move(to), capnp::Schema::from<Request>(), std::move(body),
-                                capnp::Schema::from<Reply>(), options})};
+    return {std::move(to), capnp::Schema::from<Request>(), std::move(body),
+            capnp::Schema::from<Reply>()};
+  }
+
+  template <class Request, class Reply, class Fill>
+  call_result<Reply> start(detail::call_address to, Fill& fill, const submit_options& options) {
+    auto request = make_request<Request, Reply>(std::move(to), fill);
+    request.options = options;
+    return call_result<Reply>{transport().start_call(std::move(request))};
+  }
+
+  template <class State, class F>
+  watch_handle watch_read(detail::call_request read, F f) {
+    auto watching = std::make_shared<detail::watch_state>();
+    watching->read = std::move(read);
+    watching->notify = [f = std::move(f)](capnp::AnyPointer::Reader root, bool is_stale,
+                                          const call_outcome* ending) {
+      const update<State> changed{root, is_stale, ending};
+      if constexpr (!std::is_invocable_v<const F&, typename State::Reader>)
+        f(changed);
+      else if (!is_stale)
+        f(changed.state());
+    };
+    transport().start_watch(watching);
+    return watch_handle{watching};
   }
 };
 

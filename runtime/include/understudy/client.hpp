@@ -50,7 +50,8 @@ struct client_options {
 /// The client reaches public requests, public states, record-level handlers and singletons. Any
 /// other call is rejected. watch() does not wait for the cluster, so watch() throws only for an
 /// invalid key (std::invalid_argument) or for more than 256 watches (std::length_error). A watch
-/// that the cluster refuses reports the reason to client_options::on_error and stays stale.
+/// that the cluster refuses reports the reason to client_options::on_error and stays stale. The
+/// watch of a query ends instead.
 class client final : public caller {
  public:
   /// Creates a client for the nodes in the configuration file of any program. Does not connect yet.

@@ -220,6 +220,9 @@ struct cluster_config {
   bool is_received = false;
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
+  /// The id of an incompatible change of stored types with which the local node may start (the
+  /// option `--accept-schema-change`), or empty.
+  std::string accepted_schema_change = {};
 
   /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
   bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }
@@ -249,6 +252,9 @@ struct config_schema {
   std::map<std::string, std::string> unpartitionable{};
   /// The additional top-level keys of the file, which `read_tables` reads.
   std::vector<std::string> tables{};
+  /// Checks the program against the encoded schema catalog of the cluster view from which a node is
+  /// about to start. May be null.
+  std::function<status(std::string_view catalog)> check_schemas{};
   /// Reads the application's own tables from the root table, after the standard tables have been
   /// read. Throws config_error for an invalid value. May be null.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};

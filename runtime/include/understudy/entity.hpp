@@ -17,15 +17,19 @@
 ///
 /// docs/write/entities.md describes the model and its guarantees under each replication pattern.
 
+#include <understudy/http.hpp>   // IWYU pragma: export
 #include <understudy/lists.hpp>  // IWYU pragma: export
 #include <understudy/ref.hpp>
 #include <understudy/service.hpp>
+#include <understudy/table.hpp>  // IWYU pragma: export
 
 #include "runtime/entity/handler_table.hpp"
+#include "runtime/entity/responder.hpp"  // IWYU pragma: export
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -40,11 +44,35 @@ struct receiver_access {
   static void attach(T& receiver, invocation& run) {
     receiver.run_ = &run;
   }
+  /// @internal Returns the run to which `receiver` is attached.
+  template <class T>
+  static invocation& run_of(const T& receiver) {
+    return *receiver.run_;
+  }
 };
+
+/// @internal Returns the time `delay` after `now_ms`. A double cannot overflow, and is exact up to
+///   the limit of about 30,000 years.
+inline std::int64_t time_after(std::int64_t now_ms,
+                               std::chrono::duration<double, std::milli> delay) {
+  return now_ms + static_cast<std::int64_t>(std::clamp(delay.count(), 0.0, 1e15));
+}
 
 }  // namespace detail
 
-/// The result of a message that an entity has sent: done or rejected, never unknown.
+/// The options of entity::send().
+struct send_options {
+  /// A name of at most 1,024 bytes, which answer::name() returns and entity::cancel() takes.
+  std::string name = {};
+  /// Only for an effect: the number of failed attempts after which the effect is abandoned. 0 means
+  /// no limit. An attempt that a failover interrupts does not count.
+  std::uint32_t attempts = 0;
+  /// Only for an effect: the time after which the effect is abandoned. 0 means no limit.
+  std::chrono::duration<double, std::milli> within = {};
+};
+
+/// The result of a message that an entity has sent. The answer of an entity is done or rejected,
+/// never unknown. An effect can also be abandoned.
 ///
 /// An entity that lists `answer<Message>` in `messages` receives one answer for each `Message` that
 /// the entity sends. `Reply` is the reply type of the receiver's handler, and can be omitted if the
@@ -60,9 +88,14 @@ class answer {
   /// @internal Wraps the answer that `run` delivers.
   explicit answer(const detail::invocation& run) : run_(&run) {}
 
-  /// Returns true if the receiver has handled the message, and false if the receiver's handler has
-  /// rejected the message and changed nothing.
+  /// Returns true if the receiver has handled the message. Otherwise the message is abandoned(), or
+  /// was rejected and has changed nothing.
   bool done() const { return run_->answer.is_done; }
+  /// Returns true if the effect has reached its limit, or was cancelled or parked. The outside
+  /// system may have acted, or may still act.
+  bool abandoned() const { return run_->answer.is_abandoned; }
+  /// Returns send_options::name of the message.
+  std::string name() const { return std::string{run_->answer.name}; }
   /// Returns true if the message was rejected because of a bug: the receiver's handler has thrown
   /// an exception other than `rejected`.
   bool has_internal_error() const { return run_->answer.has_internal_error; }
@@ -70,7 +103,7 @@ class answer {
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
   /// Returns the receiver's reply, or the default values of `Reply` if the message was rejected.
   typename Reply::Reader reply() const { return run_->answer.reply.template getAs<Reply>(); }
-  /// Returns the text of the rejection, or an empty string if the message was handled.
+  /// Returns why the message is not done, or an empty string if the message was handled.
   std::string error_message() const { return std::string{run_->answer.rejection}; }
   /// Returns the key of the entity that answered, or an empty string for an effect.
   std::string key() const { return std::string{run_->answer.key}; }
@@ -82,9 +115,9 @@ class answer {
 /// The base class of entities whose state is the Cap'n Proto struct `State`.
 ///
 /// A subclass lists its message types in `requests` and `messages`, and has one public handler for
-/// each type: `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(answer<M>)`. A
-/// `const` handler is a read and needs no log entry. A subclass has no data members, because only
-/// the state is replicated.
+/// each type: `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)`,
+/// `void on(M::Reader, responder<Reply>)` or `void on(answer<M>)`. A `const` handler is a read and
+/// needs no log entry. A subclass has no data members, because only the state is replicated.
 ///
 /// A handler runs to completion on the node's event loop, and must neither block nor contact other
 /// systems (see `effect`). If the handler throws, nothing changes and nothing is sent. Throw
@@ -101,6 +134,11 @@ class entity {
   using requests = list<>;
   /// The message types that only the program's own entities, timers and actors may send.
   using messages = list<>;
+  /// The entity's tables, each as `table<Row, "name">`.
+  using tables = list<>;
+  /// Redeclare to change how many requests one entity may keep open. Further requests to a handler
+  /// with a responder are rejected.
+  static constexpr std::uint32_t open_requests_max = 10'000;
   /// Redeclare as true to let clients outside the cluster read and watch the state.
   static constexpr bool public_state = false;
   /// Redeclare as true to allow messages and timers under leader-leader and leaderless replication,
@@ -115,6 +153,13 @@ class entity {
   /// Returns the time in milliseconds since the Unix epoch. The value is constant during a handler.
   /// With leader-follower replication, the time never goes backwards.
   std::int64_t now_ms() const { return run_->now_ms; }
+
+  /// Returns the authenticated user who has sent the request, or the end user for whom that user
+  /// acts. The name is empty for an anonymous client, and in the handler of a message or a timer.
+  principal caller() const { return run_->actions->caller(); }
+  /// Writes `text`, cut to 1 KiB, to the node's log with the entity's type and key. The line
+  /// appears at most once, after the commit.
+  void log(std::string_view text) { run_->actions->log(text); }
 
   /// Returns true if the entity has a state, which edit() creates and erase() deletes.
   bool exists() const { return run_->state.exists(); }
@@ -139,26 +184,61 @@ class entity {
                   "a const handler is a read and cannot call edit(): remove `const`");
     return nullptr;
   }
-  /// Deletes the state. Earlier Readers keep showing the deleted state. Does not cancel timers.
-  void erase() { run_->state.erase(); }
+  /// Deletes the state and all rows. Earlier Readers keep showing the deleted data. Does not cancel
+  /// timers; see cancel_timers(). The handler fails if it leaves the entity erased while requests
+  /// are open or steps are unfinished.
+  void erase() { run_->actions->erase(); }
+
+  /// Returns the table whose rows have the type `Row`. `name` is needed only if `tables` lists
+  /// several such tables. The result is valid until the handler returns.
+  template <class Row>
+  table_writer<Row> rows(std::string_view name = {}) {
+    return table_writer<Row>{run_->actions->table(capnp::Schema::from<Row>(), name)};
+  }
+  /// Returns the table for reading, in a `const` handler. See the other overload.
+  template <class Row>
+  table_reader<Row> rows(std::string_view name = {}) const {
+    return table_reader<Row>{run_->actions->table(capnp::Schema::from<Row>(), name)};
+  }
+
+  /// Replies to the open request whose responder::id() is `id`, once this handler's changes are
+  /// committed. The handler fails if the request is not open, or has another reply type.
+  /// @returns the Builder of the reply, which is valid until the handler returns. The serialized
+  ///   reply may have at most 1 MiB.
+  template <class Reply>
+  typename Reply::Builder reply(text_view id) {
+    return run_->actions->add_reply(id, capnp::Schema::from<Reply>()).template initAs<Reply>();
+  }
+  /// Returns true if this entity has not replied to the request `id` yet.
+  bool is_open(text_view id) const { return run_->actions->is_open(id); }
 
   /// Sends a message to an entity or an effect, once this handler's changes are committed. The
   /// receiver may be in any partition and any service of the program.
   /// @returns the Builder of the message, which is valid until the handler returns. The serialized
   ///   message may have at most 1 MiB.
   template <class Message, class To>
-  typename Message::Builder send(const ref<To>& to) {
-    return add_message<Message>(to).template initAs<Message>();
+  typename Message::Builder send(const ref<To>& to, const send_options& options = {}) {
+    return add_message<Message>(to, options).template initAs<Message>();
   }
   /// Sends a copy of `message`, which is the Reader of a Cap'n Proto struct. See the other
   /// overload.
   /// @returns the Builder of the copy.
-  template <class Message = void, class To, class Reader>
-  auto send(const ref<To>& to, const Reader& message) {
+  template <class Message = void, class To, class Reader, class = capnp::FromAny<Reader>>
+  auto send(const ref<To>& to, const Reader& message, const send_options& options = {}) {
     using type = std::conditional_t<std::is_void_v<Message>, capnp::FromAny<Reader>, Message>;
-    auto body = add_message<type>(to);
+    auto body = add_message<type>(to, options);
     body.template setAs<type>(message);
     return body.template getAs<type>();
+  }
+  /// Sends a message to the entities of the class `To` whose keys are the keys of the table
+  /// `receivers`. The messages leave in the background. A row that exists until the fan-out has
+  /// ended gets exactly one, and the fan-outs over one table keep their order.
+  /// @returns the Builder of the message, as for send().
+  template <class Message, class To, class Row>
+  typename Message::Builder send_each(const table_reader<Row>& receivers) {
+    static_assert(To::kind_of_receiver == detail::receiver_kind::entity,
+                  "send_each() sends to entities, whose keys are the keys of the rows");
+    return add_message<Message>(ref<To>{}, {}, &receivers.access()).template initAs<Message>();
   }
 
   /// Sets a durable timer, which sends a `Message` to this entity once now_ms() has reached
@@ -167,22 +247,25 @@ class entity {
   template <class Message>
   typename Message::Builder timer(std::int64_t due_ms, std::string name = {}) {
     (void)&detail::message_use_registration<State>;
-    return run_->add_outgoing({nullptr, std::move(name), capnp::Schema::from<Message>(), due_ms})
+    return run_->actions
+        ->add_outgoing(
+            {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms})
         .template initAs<Message>();
   }
   /// Sets a durable timer that is due after `delay`. See the other overload.
   template <class Message, class Count, class Unit>
   typename Message::Builder timer(std::chrono::duration<Count, Unit> delay, std::string name = {}) {
-    // A double cannot overflow, and is exact up to the limit of about 30,000 years.
-    const auto delay_ms = std::chrono::duration<double, std::milli>{delay}.count();
-    return timer<Message>(now_ms() + static_cast<std::int64_t>(std::clamp(delay_ms, 0.0, 1e15)),
-                          std::move(name));
+    return timer<Message>(detail::time_after(now_ms(), delay), std::move(name));
   }
-  /// Cancels this entity's timer with the message type `Message` and `name`, if there is one.
+  /// Cancels this entity's timer and its pending effects with the message type `Message` and
+  /// `name`, if there are any. The answer of a cancelled effect is answer::abandoned().
   template <class Message>
-  void cancel(std::string name = {}) {
-    run_->outgoing.push_back({nullptr, std::move(name), capnp::Schema::from<Message>()});
+  void cancel(text_view name = {}) {
+    run_->actions->cancel(capnp::Schema::from<Message>(), name,
+                          detail::starts_effect<State, Message>);
   }
+  /// Cancels all timers of this entity.
+  void cancel_timers() { run_->actions->cancel_timers(); }
 
  private:
   friend struct detail::receiver_access;
@@ -190,7 +273,8 @@ class entity {
   /// Checks that `to` receives a `Message`, adds an empty message, and returns the root of its
   /// body.
   template <class Message, class To>
-  capnp::AnyPointer::Builder add_message(const ref<To>& to) {
+  capnp::AnyPointer::Builder add_message(const ref<To>& to, const send_options& options,
+                                         detail::table_access* receivers = nullptr) {
     static_assert(To::kind_of_receiver != detail::receiver_kind::actor,
                   "an entity sends to entities and effects only; an actor can watch() the entity");
     static_assert(detail::receives<To, Message>,
@@ -200,11 +284,17 @@ class entity {
     (void)sizeof(detail::send_record<State, Message, detail::reply_of<To, Message>>);
     if constexpr (To::kind_of_receiver == detail::receiver_kind::entity)
       (void)&detail::message_use_registration<typename To::state_type>;
-    return run_->add_outgoing(
+    else
+      (void)&detail::effect_use_registration<State, Message>;
+    return run_->actions->add_outgoing(
         {.receiver_class = typeid(To).name(),
          .key = to.key(),
          .type = capnp::Schema::from<Message>(),
-         .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect});
+         .name = options.name,
+         .due_ms = options.within.count() == 0 ? 0 : detail::time_after(now_ms(), options.within),
+         .attempts_max = options.attempts,
+         .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect,
+         .receivers = receivers});
   }
 
   detail::invocation* run_ = nullptr;
@@ -216,7 +306,7 @@ class entity {
 /// `void on(M::Reader)` or `void on(M::Reader, Reply::Builder)`. Each attempt runs on a thread of
 /// its own, after the sender's change is committed. If the handler throws `rejected`, the message
 /// has failed for good. After any other exception, the framework retries with exponential backoff,
-/// from 100 ms up to one minute, without a limit.
+/// from 100 ms up to one minute, until a limit of the send_options is reached.
 ///
 /// An effect runs at least once, and messages are handled in any order. Two attempts can overlap
 /// after a failover, so pass id() to the other system as an idempotency key.
@@ -235,6 +325,16 @@ class effect {
   /// Returns the id of the message, which is the same for every attempt and unique in the cluster.
   /// The id consists of the service's name, letters, digits and '-'.
   std::string id() const { return std::string{run_->key}; }
+  /// Returns the number of this attempt, from 1. An attempt that a failover has interrupted does
+  /// not count.
+  std::uint32_t attempt() const { return run_->attempt; }
+  /// Returns a token that is stopped once the result of this attempt is no longer needed, because
+  /// the effect was cancelled or parked, or has reached its deadline. A stop callback runs on the
+  /// node's event loop, and must not block.
+  std::stop_token stop_token() const { return run_->stop; }
+  /// Returns an HTTP client that sends id() as the `Idempotency-Key`, and that observes
+  /// stop_token(), as in `http().post(url, json)`.
+  understudy::http::client http() const { return {run_->http, id(), run_->stop}; }
 
  private:
   friend struct detail::receiver_access;
@@ -252,6 +352,13 @@ struct unlisted_answer {
             class = std::enable_if_t<!receives<T, answer<Message, Reply>>>>
   operator answer<Message, Reply>() const;  // NOLINT(google-explicit-constructor)
 };
+
+/// @internal Returns the descriptions of the `Tables`.
+template <class... Tables>
+std::vector<table_info> describe_tables(list<Tables...>) {
+  return {
+      table_info{std::string{Tables::name}, capnp::Schema::from<typename Tables::row_type>()}...};
+}
 
 /// @internal Returns the description of the entity class `T`.
 template <class T>
@@ -275,6 +382,9 @@ receiver_info describe_entity(std::string name) {
   info.public_state = T::public_state;
   info.tolerates_repeats = T::tolerates_repeats;
   info.uses_messages = uses_messages<state>;
+  info.open_requests_max = T::open_requests_max;
+  info.tables = describe_tables(typename T::tables{});
+  if constexpr (requires { T::describe_steps(info); }) T::describe_steps(info);
   return info;
 }
 

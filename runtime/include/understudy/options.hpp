@@ -2,6 +2,7 @@
 /// The options that a client can set for one batch of requests.
 
 #include "runtime/service/acknowledgement.hpp"  // IWYU pragma: export
+#include "runtime/service/principal.hpp"        // IWYU pragma: export
 #include "runtime/service/read_policy.hpp"      // IWYU pragma: export
 
 #include <cstdint>
@@ -34,6 +35,10 @@ struct submit_options {
   /// rejected with the reason `preconditionFailed` unless the records that the request modifies
   /// have this digest (see outcome::etag). 0 makes the write unconditional.
   std::uint64_t if_match = 0;
+  /// The end user for whom the request is made, whom an entity's handler sees as `caller()`. The
+  /// user of a client outside the cluster needs the permission to impersonate. Only entities have a
+  /// caller, so a request to any other receiver is rejected with the reason `malformed`.
+  std::optional<principal> on_behalf_of = {};
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };

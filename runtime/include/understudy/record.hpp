@@ -14,8 +14,9 @@
 /// of a Builder throw `rejected`. The request then fails, even if the handler catches the
 /// exception.
 
-#include "runtime/service/partition.hpp"       // IWYU pragma: export
-#include "runtime/storage/state/key_hash.hpp"  // IWYU pragma: export
+#include "runtime/service/partition.hpp"        // IWYU pragma: export
+#include "runtime/storage/state/key_hash.hpp"   // IWYU pragma: export
+#include "runtime/storage/state/key_range.hpp"  // IWYU pragma: export
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"  // IWYU pragma: export
 
@@ -67,6 +68,15 @@ class record_view {
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
                              const record_callback& f) = 0;
+  /// @internal Returns the first `count_max` ordered keys (see key_range.hpp) that exist in
+  ///   `range`, in the range's direction. Returns fewer keys only if the range has no more. Sees
+  ///   the same changes as get(). A view that has no records, or hides ordered keys, returns
+  ///   nothing.
+  virtual std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) {
+    (void)range;
+    (void)count_max;
+    return {};
+  }
   /// Returns the time of the request in milliseconds since the Unix epoch. The value is constant
   /// during a request. A replicated service uses a clock that its replicas share (the group clock),
   /// which never goes backwards, even across a leader change.
@@ -74,6 +84,9 @@ class record_view {
   /// Declares that the request never writes, regardless of the state. Executing such a request
   /// twice is harmless, so the replica stores nothing to deduplicate the request.
   virtual void read_only() {}
+  /// @internal Declares that the request is an operator's way out of an overload. Like a delete,
+  ///   the request is then admitted although the node's memory is full.
+  virtual void use_reserve() {}
   /// Returns a number that identifies the current revision of `key`, even if the key does not
   /// exist. If two requests get the same number, then no request has modified the key between the
   /// two calls. Returns 0 if the revision is unknown.
@@ -86,7 +99,7 @@ class record_view {
 };
 
 /// @internal The base class of each replication pattern's record_view. Holds the request's time,
-///   partition and read-only flag.
+///   partition and flags.
 class request_view_base : public record_view {
  public:
   /// @internal Creates a view of `partition` for a request that executes at `now_ms` (milliseconds
@@ -102,15 +115,20 @@ class request_view_base : public record_view {
   void read_only() final { read_only_ = true; }
   /// @internal Returns true if the handler has called read_only().
   bool is_read_only() const { return read_only_; }
+  /// @internal Sets the reserve flag of the current request.
+  void use_reserve() final { uses_reserve_ = true; }
+  /// @internal Returns true if the handler has called use_reserve().
+  bool uses_reserve() const { return uses_reserve_; }
 
  protected:
-  /// @internal Clears the read-only flag, so that the view can serve another request.
-  void reset_read_only() { read_only_ = false; }
+  /// @internal Clears the read-only and reserve flags, so that the view can serve another request.
+  void reset_flags() { read_only_ = uses_reserve_ = false; }
 
  private:
   std::int64_t now_ms_;
   partition_id partition_;
   bool read_only_ = false;
+  bool uses_reserve_ = false;
 };
 
 /// Serializes `message` in the Cap'n Proto stream format: a segment table, then the segments.

@@ -20,6 +20,22 @@ struct list {};
 /// The reply type of a handler that has no reply parameter. Its JSON form is `{}`.
 using no_reply = message::Empty;
 
+/// A parameter that takes any text or bytes without a copy: a string, a string literal, or the
+/// value of a Cap'n Proto Text or Data field.
+struct text_view : std::string_view {
+  using std::string_view::string_view;
+  /// Refers to `text`.
+  text_view(std::string_view text) : std::string_view(text) {}
+  /// Refers to `text`.
+  text_view(const std::string& text) : std::string_view(text) {}
+  /// Refers to `text`.
+  text_view(capnp::Text::Reader text) : std::string_view(text.begin(), text.size()) {}
+  /// Refers to `text`.
+  text_view(capnp::Text::Builder text) : text_view(text.asReader()) {}
+  /// Refers to `data`.
+  text_view(capnp::Data::Reader data) : std::string_view(data.asChars().begin(), data.size()) {}
+};
+
 /// The address of one receiver of the class `T`. The key selects an entity, or the node of a plain
 /// actor. The reference to an effect or a singleton has no key. A reference is a plain value, and
 /// the entity need not exist yet.

@@ -59,6 +59,14 @@ struct rejected : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+/// The rejection that a handler throws if the caller may not make the request. The client receives
+/// the reason `forbidden`, which is status 403 over HTTP.
+struct forbidden : rejected {
+  /// Creates a rejection with a general message.
+  forbidden() : rejected{"the caller may not make this request"} {}
+  using rejected::rejected;
+};
+
 /// Splits one large client request into a series of smaller requests, each for a chunk of the
 /// records, and combines the replies. Requests of other clients execute between the chunks, so the
 /// series is not atomic. See service::paginate().
@@ -104,6 +112,13 @@ class service {
   /// default is 64 MiB.
   service& outbox_limit(std::size_t bytes) {
     outbox_bytes_max_ = bytes;
+    return *this;
+  }
+
+  /// Sets for how long a client can fetch the reply to an open request after the entity has
+  /// replied. The default is one day.
+  service& keep_replies(std::chrono::milliseconds length) {
+    reply_retention_ = length;
     return *this;
   }
 
@@ -382,8 +397,6 @@ class service {
   std::string validate() const;
   /// @internal Returns the entity types and effects, in the order of registration.
   const std::vector<detail::receiver_info>& receivers() const { return receivers_; }
-  /// @internal Returns the limit that outbox_limit() has set.
-  std::size_t outbox_bytes_max() const { return outbox_bytes_max_; }
   /// Returns true if any handler captures variables and so may hold state outside the records.
   bool has_captures() const { return has_captures_; }
 
@@ -427,6 +440,7 @@ class service {
   std::vector<periodic_task> periodic_tasks_;
   std::vector<detail::receiver_info> receivers_;
   std::size_t outbox_bytes_max_ = 64u << 20;
+  std::chrono::milliseconds reply_retention_ = std::chrono::hours{24};
   partition_key_function partition_key_ = nullptr;
   bool has_captures_ = false;
   /// The service's record types with their key prefixes and merge functions. Shared with the
@@ -443,6 +457,10 @@ struct detail::service_access {
   static auto& periodic_tasks(service& target) { return target.periodic_tasks_; }
   /// @internal Returns the entity types and effects of `target`.
   static auto& receivers(service& target) { return target.receivers_; }
+  /// @internal Returns the limit that service::outbox_limit() has set.
+  static std::size_t outbox_bytes_max(const service& target) { return target.outbox_bytes_max_; }
+  /// @internal Returns the time that service::keep_replies() has set.
+  static auto reply_retention(const service& target) { return target.reply_retention_; }
 };
 
 /// The information that a client needs to route the requests of a service to partitions.

@@ -3,7 +3,9 @@
 namespace understudy::outside {
 
 kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access& access,
-                                           kj::TimePoint deadline) {
+                                           kj::TimePoint deadline,
+                                           std::function<void()> on_accepted) {
+  on_accepted_ = std::move(on_accepted);
   const auto timed_out = [this, &access] {
     return abandon(message::Reason::TIMED_OUT, "request timed out after " +
                                                    std::to_string(access.timeout.count()) + " ms" +
@@ -26,10 +28,11 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
 }
 
 call_outcome call_runner::abandon(message::Reason reason, const std::string& text) const {
+  if (!call_.resumed.empty()) return call_outcome::accepted(call_.resumed);
   if (!is_in_doubt_ && !is_write_in_flight()) return {outcome_kind::rejected, reason, text};
-  // The reason `failed` would make call_result::handler_failed() claim a rejection.
-  return {outcome_kind::unknown,
-          reason == message::Reason::FAILED ? message::Reason::TIMED_OUT : reason,
+  // The reasons `failed` and `forbidden` would make call_result::handler_failed() claim a
+  // rejection.
+  return {outcome_kind::unknown, is_handler_rejection(reason) ? message::Reason::TIMED_OUT : reason,
           "the request may or may not have been executed: " + text};
 }
 
@@ -42,6 +45,15 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
       .then([this, &pool, &access](attempt_result ended) -> kj::Promise<call_outcome> {
         auto& last = ended.outcome;
         if (last.kind == outcome_kind::done) return std::move(last);
+        if (last.kind == outcome_kind::accepted) {  // Waits again until the deadline of the call.
+          call_.resumed = last.id;
+          const auto pause = (on_accepted_ ? 0 : 20) * kj::MILLISECONDS;
+          if (on_accepted_) std::exchange(on_accepted_, nullptr)();
+          return pool.timer().afterDelay(pause).then(
+              [this, &pool, &access] { return attempt_until_final(pool, access); });
+        }
+        if (!call_.resumed.empty() && !ended.is_retryable)
+          return call_outcome{outcome_kind::unknown, last.reason, last.text};
         const bool is_unreadable_reply = last.kind == outcome_kind::unknown && !ended.is_retryable;
         if (is_unreadable_reply && is_write_in_flight()) return std::move(last);
         is_in_doubt_ |= last.kind == outcome_kind::unknown && is_write_in_flight();
@@ -69,6 +81,10 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
         auto* routed = std::get_if<routed_call>(&routing);
         if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
         resend_ = routed->resend;
+        // The first attempt does not wait for a late reply, so that other calls can start. A later
+        // attempt must end before its node looks like a node that has failed.
+        routed->request.headers["Prefer"] =
+            "wait=" + std::to_string(on_accepted_ ? 0 : timeout * 3 / 4 / kj::SECONDS);
         auto answered = pool.send(at_, std::move(routed->request))
                             .then([this, &pool](http_response head) {
                               return pool.read_body(at_, std::move(head));

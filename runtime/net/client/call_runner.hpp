@@ -7,6 +7,8 @@
 
 #include "runtime/net/client/node_pool.hpp"
 
+#include <functional>
+
 namespace understudy::outside {
 
 class call_runner {
@@ -15,8 +17,9 @@ class call_runner {
       : call_(std::move(call)), reply_(reply) {}
 
   /// Resolves to the outcome by `deadline`. The runner must outlive the promise.
+  /// @param on_accepted is called at most once, when the call starts to wait for a late reply.
   kj::Promise<call_outcome> run(node_pool& pool, const cluster_access& access,
-                                kj::TimePoint deadline);
+                                kj::TimePoint deadline, std::function<void()> on_accepted);
   /// Returns the outcome of a call that ends now, without a reply.
   call_outcome abandon(message::Reason reason, const std::string& text) const;
   /// Closes the connection. The promise of run() must have been destroyed.
@@ -33,6 +36,7 @@ class call_runner {
   node_pool::attempt at_;
   /// The rule of the request in `at_`. The request for the service directory is a read.
   resend_rule resend_ = resend_rule::read;
+  std::function<void()> on_accepted_;  ///< Null once it has been called.
   bool is_in_doubt_ = false;
   unsigned failures_ = 0;
   unsigned lost_connections_ = 0;

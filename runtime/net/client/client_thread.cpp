@@ -15,6 +15,7 @@ namespace understudy::outside {
 namespace {
 
 constexpr std::size_t running_calls_max = 64;
+constexpr std::size_t accepted_calls_max = 256;
 constexpr std::size_t waiting_calls_max = 65'536;
 constexpr std::size_t waiting_bytes_max = 64u << 20;
 constexpr std::size_t watches_max = 256;
@@ -30,12 +31,29 @@ std::string random_idempotency_key() {
   return std::to_string(bits[0]) + "-" + std::to_string(bits[1]);
 }
 
+/// Leaves the asynchronous signals to the program's own threads.
+void block_asynchronous_signals() {
+  sigset_t blocked;
+  ::sigfillset(&blocked);
+  for (const int fault : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV}) ::sigdelset(&blocked, fault);
+  ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
+}
+
+/// Ends the event loop with the exception of a task. The runners handle all expected errors.
+struct task_failure final : kj::TaskSet::ErrorHandler {
+  kj::PromiseFulfillerPair<void> failed = kj::newPromiseAndFulfiller<void>();
+  void taskFailed(kj::Exception&& error) override { failed.fulfiller->reject(kj::mv(error)); }
+};
+
+}  // namespace
+
 result<encoded_call> encode_call(const detail::call_request& request) try {
   // A request without a key may be for a singleton, which only the service directory can tell.
   if (request.to.receiver_class != nullptr && !(request.body && request.to.key.empty()))
     detail::check_entity_key(request.to.key);
   encoded_call call{.to = request.to, .options = request.options};
   if (!request.body) return call;
+  if (request.resume) detail::check_request_id(call.resumed = *request.resume);
   call.request_name = request.type.getShortDisplayName().cStr();
   // A node with an older schema accepts the request if the new fields are omitted. A record-level
   // request keeps its defaults, because a node demands the fields that identify the record.
@@ -54,22 +72,6 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   return failure{errc::invalid_input,
                  std::string{"the request has no JSON form: "} + e.getDescription().cStr()};
 }
-
-/// Leaves the asynchronous signals to the program's own threads.
-void block_asynchronous_signals() {
-  sigset_t blocked;
-  ::sigfillset(&blocked);
-  for (const int fault : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV}) ::sigdelset(&blocked, fault);
-  ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
-}
-
-/// Ends the event loop with the exception of a task. The runners handle all expected errors.
-struct task_failure final : kj::TaskSet::ErrorHandler {
-  kj::PromiseFulfillerPair<void> failed = kj::newPromiseAndFulfiller<void>();
-  void taskFailed(kj::Exception&& error) override { failed.fulfiller->reject(kj::mv(error)); }
-};
-
-}  // namespace
 
 client_thread::client_thread(cluster_access access)
     : access_(std::move(access)), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
@@ -98,7 +100,10 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
     future.wait();
   });
   const auto reject = [&](message::Reason reason, std::string text) {
-    state->complete({outcome_kind::rejected, reason, std::move(text)});
+    // A failure to wait says nothing about the resumed request.
+    state->complete(request.resume && reason != message::Reason::MALFORMED
+                        ? call_outcome::accepted(*request.resume)
+                        : call_outcome{outcome_kind::rejected, reason, std::move(text)});
     return state;
   };
   auto call = encode_call(request);
@@ -121,7 +126,7 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
 }
 
 void client_thread::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  if (const auto checked = encode_call({watch->of}); !checked)
+  if (const auto checked = encode_call(watch->read); !checked)
     throw std::invalid_argument{checked.error().text};
   const std::lock_guard lock{mutex_};
   std::erase_if(watches_, [](const auto& each) { return each->is_cancelled.load(); });
@@ -191,18 +196,24 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
 }
 
 void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
-  while (running_.size() < running_calls_max) {
+  while (running_.size() < running_calls_max + std::min(accepted_count_, accepted_calls_max)) {
     std::unique_lock lock{mutex_};
     if (waiting_.empty() || is_stopping_) return;
     const auto call = waiting_.begin();
     waiting_bytes_ -= (*call)->bytes;
     running_.splice(running_.end(), waiting_, call);
     lock.unlock();
+    const auto on_accepted = [this, call] {
+      (*call)->is_accepted = true;
+      ++accepted_count_;
+      wake();
+    };
     tasks.add((*call)
-                  ->runner.run(pool, access_, (*call)->deadline)
+                  ->runner.run(pool, access_, (*call)->deadline, on_accepted)
                   .then([this, call, &pool, &tasks](call_outcome result) {
                     const auto finished = std::move(*call);
                     running_.erase(call);
+                    accepted_count_ -= finished->is_accepted ? 1u : 0u;
                     complete(*finished, std::move(result));
                     start_waiting_calls(pool, tasks);
                   }));

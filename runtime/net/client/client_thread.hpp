@@ -3,8 +3,9 @@
 /// and watches to that thread.
 ///
 /// Each accepted call is completed exactly once, on the client's thread. At most 64 calls run at a
-/// time, each on its own connection. The other calls wait in order of arrival. All calls have the
-/// same timeout, so a waiting call never expires before a running call.
+/// time, each on its own connection, and 256 more that only wait for a late reply. The other calls
+/// wait in order of arrival. All calls have the same timeout, so a waiting call never expires
+/// before a running call.
 
 #include "runtime/net/client/call_runner.hpp"
 #include "runtime/posix/socket.hpp"
@@ -38,6 +39,7 @@ class client_thread final : public detail::call_transport,
     kj::TimePoint deadline;
     std::shared_ptr<detail::call_state> state;
     std::promise<void> completed;
+    bool is_accepted = false;
   };
   using call_list = std::list<std::unique_ptr<pending_call>>;
 
@@ -54,6 +56,7 @@ class client_thread final : public detail::call_transport,
 
   // Only the client's thread uses these members.
   call_list running_;
+  std::size_t accepted_count_ = 0;  ///< The running calls that wait for a late reply.
   std::uint64_t wakeup_count_ = 0;
 
   std::mutex mutex_;  ///< Guards the members below. Never held during a callback.

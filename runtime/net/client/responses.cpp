@@ -109,6 +109,9 @@ attempt_result interpret_failure(const http_response& response) {
 }
 
 attempt_result interpret_response(const http_response& response, capnp::StructSchema reply) {
+  if (response.status == 202)
+    if (auto id = string_of(member_of(parse_json(response.body), "id")); !id.empty())
+      return {call_outcome::accepted(std::move(id))};
   const bool has_reply = response.status == 200 && is_json(response);
   if (!has_reply && !reports_absent_entity(response)) return interpret_failure(response);
   auto decoded = decode_message(has_reply ? std::string_view{response.body} : "null", reply);
@@ -144,6 +147,7 @@ void event_parser::finish_line(std::string_view line, std::vector<server_event>&
   const auto field = line.substr(0, line.find(':'));
   line.remove_prefix(std::min(line.size(), field.size() + 1));
   if (line.starts_with(' ')) line.remove_prefix(1);
+  if (field == "id") event_.id = line;
   if (field == "event") event_.name = line;
   if (field == "data") event_.data.append(line) += '\n';
 }

@@ -45,6 +45,7 @@ attempt_result interpret_response(const http_response& response, capnp::StructSc
 struct server_event {
   std::string name;  ///< Empty for the default event type.
   std::string data;
+  std::optional<std::string> id = {};  ///< The cursor of a stream.
 };
 
 /// Splits a stream of server-sent events (HTML Standard, 9.2) whose lines end with LF or CRLF.

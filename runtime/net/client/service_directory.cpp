@@ -26,9 +26,12 @@ std::set<std::string> strings_at(const nlohmann::json& object, const char* name)
 
 /// Adds the options of `call` to `request` and chooses the resend rule. `cannot_write` is true for
 /// the read of a state and for a const handler.
-routed_call apply_options(http_request request, const encoded_call& call,
-                          const std::string& replication, bool cannot_write) {
-  if (replication == "none") return {std::move(request), resend_rule::never};
+result<routed_call> apply_options(http_request request, const encoded_call& call,
+                                  const std::string& replication, bool cannot_write) {
+  if (call.options.on_behalf_of)
+    if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
+      return named.error();
+  if (replication == "none") return routed_call{std::move(request), resend_rule::never};
   const auto& options = call.options;
   auto reads = options.reads;
   // The parameter `reads` makes a node reject writes, except in a leaderless service. A request
@@ -41,7 +44,7 @@ routed_call apply_options(http_request request, const encoded_call& call,
     request.query.emplace("reads", to_string(reads));
   if (auto token = format_read_token(reads.min_index, reads.min_vector); !token.empty())
     request.query.emplace("after", std::move(token));
-  if (cannot_write || forbids_writes) return {std::move(request), resend_rule::read};
+  if (cannot_write || forbids_writes) return routed_call{std::move(request), resend_rule::read};
 
   if (options.acknowledge) request.query.emplace("acknowledge", name_of(*options.acknowledge));
   if (options.if_match != 0)
@@ -51,7 +54,8 @@ routed_call apply_options(http_request request, const encoded_call& call,
     request.headers["Idempotency-Key"] = std::to_string(options.idempotency_key);
   else if (has_one_leader)
     request.headers["Idempotency-Key"] = call.random_key;
-  return {std::move(request), has_one_leader ? resend_rule::deduplicated : resend_rule::never};
+  return routed_call{std::move(request),
+                     has_one_leader ? resend_rule::deduplicated : resend_rule::never};
 }
 
 }  // namespace
@@ -123,6 +127,14 @@ result<routed_call> service_directory::route_to_entity(const encoded_call& call)
     return failure{errc::not_found,
                    entity.name + " has no public request " + request +
                        "; a client outside the cluster can send only the types in `requests`"};
+  if (!call.resumed.empty()) {
+    auto fetch = make_entity_request(entity.service, entity.name, call.to.key, request);
+    fetch.method = "GET";
+    fetch.query.emplace("id", call.resumed);
+    return apply_options(std::move(fetch),
+                         {.to = {}, .options = {.on_behalf_of = call.options.on_behalf_of}},
+                         "leader-follower", true);
+  }
   return apply_options(
       make_entity_request(entity.service, entity.name, call.to.key, request, call.json), call,
       services_.at(entity.service).replication,

@@ -32,7 +32,11 @@ struct encoded_call {
   submit_options options = {};
   /// The Idempotency-Key for a leader-follower service if `options` has no key.
   std::string random_key = {};
+  std::string resumed = {};  ///< The id of the open request for which the call waits.
 };
+
+/// Fails if the request is invalid, or has no JSON form of an allowed size.
+result<encoded_call> encode_call(const detail::call_request& request);
 
 class service_directory {
  public:

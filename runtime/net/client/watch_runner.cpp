@@ -50,6 +50,11 @@ kj::Promise<bool> watch_runner::open_stream() {
       .then([this](std::variant<routed_call, attempt_result> routing) -> kj::Promise<bool> {
         auto* routed = std::get_if<routed_call>(&routing);
         if (routed == nullptr) return report_if_final(std::get<attempt_result>(routing));
+        if (routed->request.method == "POST") {
+          routed->request.method = "GET";
+          routed->request.query.emplace("request", std::exchange(routed->request.body, {}));
+        }
+        if (cursor_) routed->request.headers["Last-Event-ID"] = *cursor_;
         routed->request.headers["Accept"] = "text/event-stream";
         return pool_.send(at_, std::move(routed->request))
             .then([this](http_response head) -> kj::Promise<bool> {
@@ -73,7 +78,7 @@ kj::Promise<void> watch_runner::read_events() {
         if (size == 0 || !events) return kj::READY_NOW;
         for (auto each = events->begin(); each != events->end(); ++each) {
           // Skipping replaced states lets a slow callback catch up.
-          const bool is_replaced = each + 1 != events->end() && each[1].name.empty();
+          const bool is_replaced = !each->id && each + 1 != events->end() && each[1].name.empty();
           if (!(each->name.empty() && is_replaced) && !handle_event(*each)) return kj::READY_NOW;
         }
         // KJ polls timers and sockets only while no event is ready, so a fast stream must yield.
@@ -85,20 +90,26 @@ bool watch_runner::handle_event(const server_event& event) {
   if (event.name == "stale") return false;
   if (event.name == "failure")
     return report_if_final(final_rejection(message::Reason::MALFORMED, event.data));
+  if (event.name == "rejected") return report_if_final(interpret_failure({422, event.data}));
   if (!event.name.empty()) return true;
-  auto decoded = decode_message(event.data, watch_->schema);
+  auto decoded = decode_message(event.data, watch_->read.reply);
   if (!decoded)
     return report_if_final(final_rejection(message::Reason::MALFORMED, decoded.error().text));
   state_ = std::move(*decoded);
   failures_ = 0;
   reported_error_.clear();
+  if (event.id) cursor_ = event.id;
   deliver(false);
+  if (watch_->read.body) state_.clear();  // A stale query has no reply.
   return true;
 }
 
 bool watch_runner::report_if_final(const attempt_result& failed) {
   const auto& text = failed.outcome.text;
-  if (!failed.is_retryable && std::exchange(reported_error_, text) != text)
+  const auto reason = failed.outcome.reason;
+  if (!failed.is_retryable && watch_->read.body && reason != message::Reason::UNREACHABLE)
+    access_.run_callback([&] { watch_->end(failed.outcome); });
+  else if (!failed.is_retryable && std::exchange(reported_error_, text) != text)
     access_.report_error("cannot watch " + detail::class_name(read_.to.receiver_class) + ": " +
                          text);
   return false;

@@ -3,7 +3,7 @@
 ///
 /// The runner moves to another node after an error, after the event `stale`, and after 15 s of
 /// silence, which means that three of the node's keep-alive comments are missing. Each new stream
-/// starts with the current state.
+/// starts with the current state, or for a query with a cursor after the last event.
 
 #include "runtime/net/client/node_pool.hpp"
 
@@ -15,7 +15,7 @@ class watch_runner {
  public:
   watch_runner(node_pool& pool, const cluster_access& access,
                std::shared_ptr<detail::watch_state> watch)
-      : pool_(pool), access_(access), watch_(std::move(watch)), read_{watch_->of} {}
+      : pool_(pool), access_(access), watch_(std::move(watch)), read_(*encode_call(watch_->read)) {}
 
   /// Resolves once the watch has been cancelled. The runner must outlive the promise.
   kj::Promise<void> run();
@@ -41,6 +41,7 @@ class watch_runner {
   event_parser parser_;
   std::array<char, 16u << 10> buffer_{};
   std::string state_;  ///< The last known state as a stream message, or empty before the first.
+  std::optional<std::string> cursor_;  ///< The id of the last event.
   bool is_stale_ = false;
   unsigned failures_ = 0;
   std::string reported_error_;

@@ -2,13 +2,31 @@
 /// The HTTP address of an entity: /api/v1/services/SERVICE/ENTITY/KEY[/REQUEST].
 ///
 /// URL parsers remove empty and dot segments from a path. The query parameter `key` therefore
-/// replaces KEY, for the keys that would not survive.
+/// replaces KEY, for the keys that would not survive. Two headers name the end user for whom
+/// the request is made.
 
 #include "runtime/net/http/message.hpp"
+#include "runtime/service/principal.hpp"
 
 #include <string>
 
 namespace understudy {
+
+inline constexpr const char* caller_header = "Understudy-Caller";
+inline constexpr const char* groups_header = "Understudy-Groups";  ///< Separated by commas.
+
+/// Makes `request` a request on behalf of `caller`. Fails with `invalid_input` if `caller` is
+/// invalid.
+inline status name_caller(http_request& request, const principal& caller) {
+  if (auto problem = validate_principal(caller); !problem.empty())
+    return failure{errc::invalid_input, std::move(problem)};
+  request.headers[caller_header] = caller.name;
+  for (const auto& group : caller.groups) {
+    auto& list = request.headers[groups_header];
+    list += list.empty() ? group : "," + group;
+  }
+  return done{};
+}
 
 /// Returns the POST request that sends `request_name` with the body `json` to an entity. If
 /// `request_name` is empty, returns the GET request that reads the entity.

@@ -138,6 +138,14 @@ void http_reply::set_fallback(std::chrono::milliseconds timeout, http_response f
   });
 }
 
+void http_reply::start_long_poll(std::chrono::milliseconds timeout, http_response fallback) const {
+  state_->advance(state::phase::waiting, state::phase::waiting, [&] {
+    state_->exchange->response = std::move(fallback);
+    state_->exchange->fallback_timeout = timeout;
+    state_->exchange->is_long_poll = true;
+  });
+}
+
 void http_reply::on_disconnect(std::function<void()> callback) const {
   state_->exchange->on_disconnect = std::move(callback);
 }

@@ -73,6 +73,7 @@ struct http_exchange {
   http_response response = http_error(500, "internal error");
   std::optional<std::chrono::milliseconds> fallback_timeout;
   bool is_abandoned = false;
+  bool is_long_poll = false;
   std::string chunks;
   http_reply::stream_callback on_stream_state;
   /// Wakes the connection. Accessed only on the socket thread.

@@ -667,8 +667,23 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     });
   }
 
+  /// Counts a long poll as a stream if many requests wait. Returns false if there is no room.
+  bool make_room_for_long_poll() {
+    if (entry_->state != table_.waiting ||
+        table_.count(table_.waiting) <= table_.connections_max() / 4)
+      return true;
+    if (table_.count(table_.streaming) >= table_.streams_max()) return false;
+    if (const auto user = entry_->share; user && table_.claim_share(entry_, *user, role_, true))
+      return false;
+    table_.update(entry_, table_.streaming, 0);
+    channel_.end_after_request();
+    return true;
+  }
+
   kj::Promise<void> await_response(Response& out) {
     std::unique_lock lock{exchange_->mutex};
+    if (exchange_->state == phase::waiting && exchange_->is_long_poll && !make_room_for_long_poll())
+      exchange_->state = phase::responded;
     if (exchange_->state == phase::waiting) {
       auto changed = next_change();
       if (const auto timeout = exchange_->fallback_timeout)
@@ -679,7 +694,9 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     const bool is_complete = exchange_->state == phase::responded;
     auto response = std::move(exchange_->response);
     lock.unlock();
-    enter(table_.responding, 2 * response.body.size());  // The channel copies the body.
+    // The channel copies the body.
+    enter(entry_->state == table_.streaming ? table_.streaming : table_.responding,
+          2 * response.body.size());
     return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
   }
 

@@ -74,6 +74,10 @@ class http_reply {
   /// Sets the response that is sent if no response starts within `timeout`, or if the last copy of
   /// this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
+  /// Like set_fallback(), for a request that only waits for an event, perhaps for minutes (long
+  /// polling). Once a quarter of the connections wait, such a request counts as a stream instead,
+  /// so that other requests find room. Without room for a stream, `fallback` is sent at once.
+  void start_long_poll(std::chrono::milliseconds timeout, http_response fallback) const;
   /// Sets a function that the socket thread calls once if the client closes the connection, or its
   /// sending side, while the request waits. Call in the handler, and set a fallback. The
   /// function must not block, and must not own a copy of this reply.

@@ -1,5 +1,6 @@
 #include "runtime/net/http/request_filter.hpp"
 
+#include "runtime/net/http/entity_path.hpp"
 #include "runtime/net/http/kj_support.hpp"
 
 #include <kj/compat/http.h>
@@ -7,6 +8,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 namespace understudy {
 
@@ -135,6 +137,12 @@ void request_filter::check_header(std::string_view line) {
       return reject(400, "too many headers are repeated");
     request_.seen_headers |= bit;
   }
+  // If a proxy appends its header to that of its client, the client must not gain a group.
+  if ((equals_ignoring_case(name, caller_header) &&
+       std::exchange(request_.has_caller_header, true)) ||
+      (equals_ignoring_case(name, groups_header) &&
+       std::exchange(request_.has_groups_header, true)))
+    return reject(400, "the header " + name + " is repeated");
   const bool is_length = equals_ignoring_case(name, "Content-Length");
   const bool is_encoding = equals_ignoring_case(name, "Transfer-Encoding");
   if ((is_length || is_encoding) &&

@@ -48,6 +48,8 @@ class request_filter {
     bool is_chunked = false;
     std::optional<std::size_t> content_length;
     unsigned seen_headers = 0;  ///< A bit for each header in kj_header_table() that has occurred.
+    bool has_caller_header = false;
+    bool has_groups_header = false;
     unsigned headers = 0;
     unsigned repeated_headers = 0;
     std::size_t lines_size = 0;  ///< The total size of the lines since the last body data.

@@ -2,6 +2,7 @@
 /// The memory of a simulated node. Only records take memory, and the memory is plentiful unless a
 /// test or a fault sets a capacity.
 
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/memory_limit.hpp"
 
@@ -13,10 +14,12 @@ namespace understudy::sim {
 /// The bytes of records at which a node reaches its memory limit. nullopt means no limit.
 using memory_capacity = std::optional<std::uint64_t>;
 
-/// Returns the size of the records of all replicas in `inspector`.
+/// Returns the size of the services' records. The metadata group does not count, because the size
+/// of its schema catalog depends on the program.
 inline std::uint64_t record_bytes_of(const replica_inspector& inspector) {
   std::uint64_t sum = 0;
-  for (const auto* replica : inspector.replicas()) sum += replica->record_bytes();
+  for (const auto* replica : inspector.replicas())
+    if (!replica->view().service.starts_with(metadata_group_name)) sum += replica->record_bytes();
   return sum;
 }
 

@@ -7,7 +7,8 @@
 ///
 /// Keys are hashed to a fixed number of buckets, called slots. The RocksDB key of a record is the
 /// slot number (2 bytes, big endian) followed by the record's key, so each slot is a contiguous key
-/// range. The state's metadata is stored under one key that sorts after all records.
+/// range. An ordered key also has an empty entry in a further slot, which is the ordered index. The
+/// state's metadata is stored under one key that sorts after all records.
 
 #include <understudy/error.hpp>
 

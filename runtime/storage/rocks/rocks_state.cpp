@@ -23,6 +23,9 @@ constexpr std::size_t metadata_bytes = 44;
 /// RocksDB's size limit for keys and values, minus room for the key prefix.
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max() - 64;
 
+/// The slot of the ordered index, which no scan of the records reaches.
+constexpr std::uint32_t index_slot = state::slot_count;
+
 // The costs of a scan, in scan_budget steps.
 constexpr std::size_t seek_steps = 50;
 constexpr std::size_t steps_per_key = 5;
@@ -144,7 +147,7 @@ std::optional<std::size_t> rocks_state::stored_bytes(std::string_view key) const
 }
 
 void rocks_state::clear() {
-  throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(slot_count)));
+  throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(index_slot + 1)));
   batch_keys_.clear();
   batch_cleared_ = true;
   size_ = bytes_ = 0;
@@ -160,6 +163,11 @@ void rocks_state::add_to_batch(const state_change& change) {
   encode_key(key_buffer_, slot_of(change.key), change.key);
   throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{change.value})
                          : batch_.Delete(key_buffer_));
+  if (is_put != before.has_value() && is_ordered_key(change.key)) {
+    encode_key(key_buffer_, index_slot, change.key);
+    throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{})
+                           : batch_.Delete(key_buffer_));
+  }
   size_ += static_cast<std::uint64_t>(is_put) - static_cast<std::uint64_t>(before.has_value());
   auto& after = batch_keys_[change.key];
   after = is_put ? std::optional{change.key.size() + change.value.size()} : std::nullopt;
@@ -213,6 +221,31 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
     first_slot = to;
   }
   return 0;
+}
+
+/// The bounds keep the iterator from stepping over the tombstones of other tables.
+std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
+                                                   std::size_t count_max) const {
+  std::vector<std::string> keys;
+  if (range.to <= range.from || count_max == 0) return keys;
+  const disk_wait_scope reading;
+  std::string from;
+  std::string to;
+  encode_key(from, index_slot, range.from);
+  encode_key(to, index_slot, range.to);
+  const rocksdb::Slice lower{from};
+  const rocksdb::Slice upper{to};
+  rocksdb::ReadOptions options;
+  options.iterate_lower_bound = &lower;
+  options.iterate_upper_bound = &upper;
+  const std::unique_ptr<rocksdb::Iterator> it{db_->db().NewIterator(options)};
+  for (range.is_reverse ? it->SeekToLast() : it->SeekToFirst(); it->Valid();
+       range.is_reverse ? it->Prev() : it->Next()) {
+    keys.emplace_back(it->key().ToStringView().substr(slot_bytes));
+    if (keys.size() == count_max) break;
+  }
+  throw_if_failed(it->status());
+  return keys;
 }
 
 bool rocks_state::poll_flushes() {

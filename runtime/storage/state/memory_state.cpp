@@ -1,12 +1,14 @@
 #include "runtime/storage/state/memory_state.hpp"
 
 #include "runtime/ensure.hpp"
+#include "runtime/storage/state/ordered_overlay.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 #include "runtime/storage/state/slot_tree.hpp"
 
 #include <array>
 #include <limits>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -88,6 +90,9 @@ class slot_tables {
     return slot;
   }
 
+  /// The index of the ordered keys. It is kept here so that clear() frees it with the records.
+  std::set<std::string, std::less<>> ordered_keys;
+
  private:
   static constexpr std::uint32_t group_slots = 32;
   record_heap heap_;  ///< Must outlive the tables and the trees.
@@ -151,6 +156,10 @@ class memory_state final : public state {
     }
     return 0;
   }
+  std::vector<std::string> ordered_keys(const key_range& range,
+                                        std::size_t count_max) const override {
+    return first_keys_of(tables_->ordered_keys, range, count_max, [](auto& key) { return &key; });
+  }
   std::shared_ptr<const void> release_cleared() override { return std::move(cleared_); }
 
  private:
@@ -194,10 +203,25 @@ class memory_state final : public state {
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
     ensure(key.size() <= length_max && value.size() <= length_max, key.size(), value.size());
-    if (tables_->put(secret_, hash, {key, value})) ++size_;
+    // The key may point into the record that the put replaces, but not if the key is new.
+    if (!tables_->put(secret_, hash, {key, value})) return;
+    ++size_;
+    if (is_ordered_key(key)) index(key, /*exists=*/true);
   }
   void erase(std::string_view key, std::uint64_t hash) {
+    if (is_ordered_key(key)) index(key, /*exists=*/false);
     if (tables_->erase(secret_, hash, key)) --size_;
+  }
+  void index(std::string_view key, bool exists) {
+    constexpr std::size_t node_bytes = 80;
+    auto& keys = tables_->ordered_keys;
+    if (exists) {
+      keys.emplace(key);
+      bytes_ += node_bytes + key.size();
+    } else if (const auto found = keys.find(key); found != keys.end()) {
+      bytes_ -= node_bytes + key.size();
+      keys.erase(found);
+    }
   }
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);

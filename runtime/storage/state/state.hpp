@@ -17,6 +17,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/storage/state/key_hash.hpp"
+#include "runtime/storage/state/key_range.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
 #include "runtime/storage/state/scan_budget.hpp"
 
@@ -28,6 +29,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace understudy {
 
@@ -88,6 +90,9 @@ class state {
   /// 8-byte aligned. `visit` must not modify the state.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
+  /// Returns the first `count_max` ordered keys of `range`, in the direction of the range.
+  virtual std::vector<std::string> ordered_keys(const key_range& range,
+                                                std::size_t count_max) const = 0;
   /// Returns ownership of the records that a `cleared` change (erase all) removed, if freeing the
   /// records may be slow. The caller should destroy the records on a background thread. Returns
   /// null if there are no such records. Records that the caller never collects are freed by a later

@@ -268,7 +268,7 @@ TEST(Alone, AppliesTheLimitsOfACluster) {
   it.advance(24h * 365'000);
   EXPECT_EQ(it.timer_count(), 1u);
   EXPECT_THAT(it.call<Add>([](auto add) { add.setAmount(17u << 20); }).error_message(),
-              HasSubstr("the maximum is 16777216"));
+              HasSubstr("the limit is 16777216"));
   it.call<Count>();
   EXPECT_THROW(it.advance(1s), std::runtime_error);
 }

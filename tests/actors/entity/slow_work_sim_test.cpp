@@ -260,8 +260,10 @@ TEST(RunningEffect, ThatNeverReturnsIsReportedAndDelaysNoStopForLong) {
   courier_cluster cluster{{.timing = short_stalls}};
   const ten_effects effects{cluster, us::forever};
   cluster.advance(8s);
-  EXPECT_THAT(pending_work(cluster, cluster.leader()).blocked,
-              HasSubstr("an attempt of the effect courier/mailer has exceeded stall_timeout_ms"));
+  EXPECT_THAT(
+      pending_work(cluster, cluster.leader()).blocked,
+      HasSubstr(
+          "an attempt of the effect courier/mailer for source[k] has exceeded stall_timeout_ms"));
   EXPECT_TRUE(cluster.node(cluster.leader()).stop(6s));
   cluster.advance(1s);
   EXPECT_EQ(effects.repeated(), 10);

@@ -85,3 +85,19 @@ struct New {
   numbers @20 :List(UInt32);
   extra @21 :NewItem;
 }
+
+# -- Successors of OldItem and NewItem, for the schema check
+
+struct WideItem { id @0 :UInt32; }
+struct RivalItem { id @0 :UInt8; note @1 :Text; }
+struct PresetItem { id @0 :UInt8 = 7; }
+struct RenamedItem { oldId @0 :UInt8; id @1 :UInt64; }
+struct UnionItem { union { id @0 :UInt8; urgent @1 :Bool; } }
+struct Range { low @0 :UInt8; high @1 :UInt8; }
+struct SwappedRange { high @0 :UInt8; low @1 :UInt8; }
+struct ModeBox { modes @0 :List(OldMode); }
+enum SwappedMode { fast @0; slow @1; }
+struct SwappedModeBox { modes @0 :List(SwappedMode); }
+struct Shelf { items @0 :List(OldItem); }
+struct WideShelf { items @0 :List(WideItem); }
+struct PresetShelf { items @0 :List(OldItem) = [(id = 1)]; }

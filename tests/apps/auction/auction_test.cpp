@@ -19,17 +19,14 @@ auto lasting(std::uint32_t length_ms) {
 auto amount(std::int64_t value) {
   return [value](auto request) { request.setAmount(value); };
 }
-auto offer(const std::string& bidder, std::int64_t value) {
-  return [bidder, value](Bid::Builder bid) {
-    bid.setBidder(bidder);
-    bid.setAmount(value);
-  };
+us::submit_options bidding_as(const std::string& bidder) {
+  return {.on_behalf_of = us::principal{bidder}};
 }
 
 TEST(Auction, IsUnsoldWhenTheWinnerCannotPay) {
   us::alone<auction> lot{"lot-0"};  // Time is virtual, and every other receiver is a probe.
   lot.call<Open>(lasting(1000));
-  lot.call<Bid>(offer("ann", 7));
+  lot.as("ann").call<Bid>(amount(7));
   lot.advance(1s);
   auto pay = lot.probe(us::ref<account>{"ann"}).expect<Pay>();
   EXPECT_EQ(pay.request().getAmount(), 7);
@@ -41,9 +38,9 @@ TEST(Auction, IsUnsoldWhenTheWinnerCannotPay) {
 TEST(Auction, PaysTheSellerAfterTheHighestBidderHasPaid) {
   us::alone<auction> lot{"lot-0"};
   lot.call<Open>(lasting(1000));
-  lot.call<Bid>(offer("ann", 7));
+  lot.as("ann").call<Bid>(amount(7));
   lot.advance(999ms);
-  EXPECT_TRUE(lot.call<Bid>(offer("bob", 8)).done());
+  EXPECT_TRUE(lot.as("bob").call<Bid>(amount(8)).done());
   lot.advance(1ms);
   EXPECT_EQ(lot.read().getPhase(), Phase::CLOSED);
   EXPECT_TRUE(lot.probe(us::ref<account>{"ann"}).empty());
@@ -62,17 +59,16 @@ TEST(Auction, IsUnsoldWithoutBids) {
 
 TEST(Auction, RejectsInvalidRequests) {
   us::alone<auction> lot{"lot-0"};
-  EXPECT_TRUE(lot.call<Bid>(offer("ann", 7)).rejected()) << "before the lot is opened";
+  EXPECT_TRUE(lot.as("ann").call<Bid>(amount(7)).rejected()) << "before the lot is opened";
   EXPECT_TRUE(lot.call<Open>(lasting(0)).rejected());
   EXPECT_TRUE(lot.call<Open>(lasting(1000)).done());
   EXPECT_TRUE(lot.call<Open>(lasting(5000)).rejected()) << "a second time";
-  EXPECT_TRUE(lot.call<Bid>(offer("ann", -1)).rejected());
-  EXPECT_TRUE(lot.call<Bid>(offer("", 7)).rejected());
-  EXPECT_TRUE(lot.call<Bid>(offer(std::string(65, 'x'), 7)).rejected());
-  EXPECT_TRUE(lot.call<Bid>(offer("ann", 7)).done());
-  EXPECT_TRUE(lot.call<Bid>(offer("bob", 7)).rejected()) << "not higher";
+  EXPECT_TRUE(lot.as("ann").call<Bid>(amount(-1)).rejected());
+  EXPECT_TRUE(lot.as("").call<Bid>(amount(7)).forbidden()) << "anonymous";
+  EXPECT_TRUE(lot.as("ann").call<Bid>(amount(7)).done());
+  EXPECT_TRUE(lot.as("bob").call<Bid>(amount(7)).rejected()) << "not higher";
   lot.advance(1s);
-  EXPECT_TRUE(lot.call<Bid>(offer("bob", 8)).rejected()) << "at the deadline";
+  EXPECT_TRUE(lot.as("bob").call<Bid>(amount(8)).rejected()) << "at the deadline";
 }
 
 TEST(Account, KeepsTheBalanceWithinItsLimits) {
@@ -108,14 +104,15 @@ void sell_under_faults(const us::cluster_options& options) {
         client.call<Deposit>(us::ref<account>{name}, amount(starting_balance)).wait().done());
   for (unsigned i = 0; i < lot_count; ++i) {
     ASSERT_TRUE(client.call<Open>(lot_at(i), lasting(1000 * (i + 1))).wait().done());
-    ASSERT_TRUE(client.call<Bid>(lot_at(i), offer("ann", 1)).wait().done());
+    ASSERT_TRUE(client.call<Bid>(lot_at(i), amount(1), bidding_as("ann")).wait().done());
   }
 
   unsigned bids = 1;
   cluster.run_every(100ms, [&] {
     ++bids;
     cluster.client_at(cluster.nodes()[bids % cluster.nodes().size()])
-        .call<Bid>(lot_at(bids % lot_count), offer(bidders[bids % bidders.size()], bids));
+        .call<Bid>(lot_at(bids % lot_count), amount(bids),
+                   bidding_as(bidders[bids % bidders.size()]));
     return bids < 80;
   });
   cluster.run_safety_phase();

@@ -18,8 +18,12 @@ TEST(UsersFile, SurvivesARoundTrip) {
   user_table users;
   const auto secret = generate_secret();
   ASSERT_TRUE(users.add({"ann", user_role::write, {"a\"\\", "b"}, {hash_secret(secret)}}));
+  ASSERT_TRUE(users.add({"web", user_role::read, {}, {}, {"\"Ž\" x", "y"}, true}));
   auto parsed = user_table::parse(users.to_toml(), "users.toml");
   ASSERT_TRUE(parsed) << parsed.error().text;
+  EXPECT_THAT(parsed->find({"web"})->groups, testing::ElementsAre("\"Ž\" x", "y"));
+  EXPECT_TRUE(parsed->find({"web"})->may_impersonate);
+  EXPECT_FALSE(parsed->find({"ann"})->may_impersonate);
   EXPECT_THAT(parsed->find(parsed->log_in("", secret).value())->prefixes,
               testing::ElementsAre("a\"\\", "b"));
   EXPECT_THAT(users.to_toml(), testing::Not(testing::HasSubstr(secret)));
@@ -39,6 +43,7 @@ TEST(UsersFile, ReportsErrorsWithoutQuotingValues) {
            {"[user.ann]\nrole = \"read\"\nprefix = [\"a\"]\n", "did you mean prefixes?"},
            {"[user.ann]\nrole = \"read\"\nprefixes = []\n", "is empty"},
            {"[user.ann]\nrole = \"read\"\nprefixes = [\"\"]\n", "a prefix must"},
+           {"[user.ann]\nrole = \"read\"\ngroups = [\"a,b\"]\n", "the name of a group"},
            {"[user.ann]\nrole = \"operate\"\nprefixes = [\"a\"]\n", "remove the prefixes"},
            {"[user.a]\nrole = \"read\"\n" + hash + "[user.b]\nrole = \"read\"\n" + hash,
             "the same secret"}})

@@ -4,6 +4,8 @@
 
 #include <understudy/record.hpp>
 
+#include "runtime/storage/state/ordered_overlay.hpp"
+
 #include <map>
 #include <string>
 
@@ -28,6 +30,9 @@ class map_view final : public record_view {
     if (from != 0) return 0;
     for (const auto& [key, value] : records) f(key, value);
     return 0;
+  }
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+    return first_keys_of(records, range, count_max, [](auto& each) { return &each.first; });
   }
   std::int64_t now_ms() const override { return 1234; }
   partition_id partition() const override { return shown_partition; }

@@ -280,6 +280,35 @@ TEST_F(OutsideClient, LogsInOverTls) {
   EXPECT_THROW((client{cluster.config_file(), {.secret = "a\r\nb"}}), std::invalid_argument);
 }
 
+TEST_F(OutsideClient, ActsForEndUsersOnlyWithThePermission) {
+  const secure_cluster cluster{{"a"}};
+  client web{cluster.config_file(),
+             {.timeout = 60s, .secret = cluster.users("add web --role write --impersonate")}};
+  client writer{cluster.config_file(), {.timeout = 60s, .secret = cluster.secrets.at("writer")}};
+  const auto add = [](client& from, const std::string& name) {
+    return from.call<tally::Add>(
+        visits, amount(1), {.idempotency_key = 7, .on_behalf_of = principal{name, {"a", "b"}}});
+  };
+  EXPECT_EQ(value_of(add(web, "Žofie")), 1);
+  EXPECT_EQ(value_of(add(web, "bob")), 2);
+  EXPECT_EQ(value_of(add(web, "Žofie")), 1);
+  EXPECT_THAT(rejection_of(add(web, "a\r\nb")), HasSubstr("the caller's name"));
+  EXPECT_THAT(rejection_of(add(writer, "bob")), HasSubstr("the permission to impersonate"));
+}
+
+// The calls that wait outnumber the 64 running calls, and the call that ends the wait comes last.
+TEST_F(OutsideClient, MakesOtherCallsWhileItWaitsForLateReplies) {
+  const scoped_variable with_gate{"UNDERSTUDY_TEST_GATE", "1"};
+  const started_cluster cluster;
+  auto outside = cluster.client_of("b");
+  const ref<tally::gate> gate{"g"};
+  std::vector<call_result<tally::Count>> waiting;
+  for (int i = 0; i < 100; ++i) waiting.push_back(outside.call<tally::Get>(gate));
+  for (std::int64_t released = 0; released < 100 && !HasFailure();)
+    released += value_of(outside.call<tally::Reset>(gate));
+  for (const auto& each : waiting) EXPECT_EQ(value_of(each), 7);
+}
+
 TEST_F(OutsideClient, RejectsCallsWhileAllNodesAreDown) {
   const process_cluster cluster;
   reports seen;

@@ -31,6 +31,19 @@ struct counter : understudy::entity<Count> {
   void on(Reset::Reader) { erase(); }
 };
 
+/// Replies to each Get with the next Reset.
+struct gate : understudy::entity<Count> {
+  using requests = understudy::list<Get, Reset>;
+  using tables = understudy::list<understudy::table<Count, "waiting">>;
+
+  void on(Get::Reader, understudy::responder<Count> client) { rows<Count>().edit(client.id()); }
+  void on(Reset::Reader, Count::Builder out) {
+    for (const auto& each : rows<Count>().after("", 1000)) reply<Count>(each.key).setValue(7);
+    out.setValue(static_cast<std::int64_t>(rows<Count>().size()));
+    rows<Count>().clear();
+  }
+};
+
 /// An entity whose state is private.
 struct safe : understudy::entity<Count> {
   using requests = understudy::list<Reset>;

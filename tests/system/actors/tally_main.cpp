@@ -4,10 +4,14 @@
 
 #include "tests/system/actors/tally.hpp"
 
+#include <cstdlib>
+
 int main(int argc, char** argv) {
   understudy::service kv{"kv"};
   kv.add<tally::counter>("counter");
   kv.add<tally::safe>("safe");
+  // Other tests run the program with several writers, which have no late replies.
+  if (std::getenv("UNDERSTUDY_TEST_GATE") != nullptr) kv.add<tally::gate>("gate");
   kv.on<tally::Echo, tally::Echo>([](auto echo) { return echo.getName(); },
                                   [](understudy::record<tally::Count>& count,
                                      tally::Echo::Reader echo, tally::Echo::Builder reply) {

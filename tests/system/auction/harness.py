@@ -20,9 +20,11 @@ class AuctionHouse(Cluster):
         status, node = request(self.ports[name], "GET", "/api/v1/status")
         return status == 200 and any(each["leader_partitions"] == 4 for each in node["services"])
 
-    def call(self, path, body=None):
+    def call(self, path, body=None, caller=None):
         """Reads an entity, or sends `body`, through node b. Returns the status and the JSON once the outcome is known."""
         method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": str(uuid.uuid4())})
+        if caller:
+            headers["Understudy-Caller"] = caller
 
         def attempt():
             status, reply = request(self.ports["b"], method, "/api/v1/services/house/" + path, body, headers)

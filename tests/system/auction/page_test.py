@@ -16,7 +16,7 @@ import urllib.parse
 sys.dont_write_bytecode = True
 from harness import AuctionHouse, Browser, wait_for
 
-ANN = "<i>ann</i> & ../?"  # The user of the page. The name must survive in HTML and in URLs.
+ANN = "<i>ann</i> & ../? Ž"  # The user of the page. The name must survive in HTML, in URLs and in a header.
 PAUPER = "pauper"  # Has no money.
 DEPOSIT = 1_000_000
 NOT_OPEN = "the lot is not open"
@@ -38,7 +38,7 @@ class Scenario:
 
     def bid(self, lot, bidder, amount):
         """Returns False if the lot has closed."""
-        status, reply = self.cluster.call(f"auction/{lot}/Bid", {"bidder": bidder, "amount": amount})
+        status, reply = self.cluster.call(f"auction/{lot}/Bid", {"amount": amount}, bidder)
         if status == 200:
             self.best_bids[lot] = (amount, bidder)
         else:
@@ -148,6 +148,8 @@ class Scenario:
             seconds *= 2
         sales = self.check_lots()
         self.check_payments(sales)
+        listed = lambda: set(self.page.run("return [...document.querySelectorAll('#lots button')].map(each => each.textContent)"))
+        wait_for("the page to list the lots", lambda: listed() <= set(self.best_bids) and len(listed()) == min(20, len(self.best_bids)))
         print(f"{len(sales)} of {len(self.best_bids)} lots were sold, and each was paid once: {sales}")
 
 

@@ -140,7 +140,7 @@ understudy::loss lost_add(std::uint64_t index, int amount, const std::string& fr
   capnp::MallocMessageBuilder memory;
   memory.initRoot<Add>().setAmount(amount);
   const auto call = understudy::entities::make_invoke(
-      "counter", "x", capnp::typeId<Add>(), memory.getRoot<capnp::AnyPointer>().asReader());
+      {"counter", "x", capnp::typeId<Add>(), memory.getRoot<capnp::AnyPointer>().asReader()});
   understudy::loss lost_write;
   lost_write.key = {{9}, {index}, 0};
   lost_write.service = "counter";

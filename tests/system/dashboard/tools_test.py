@@ -88,6 +88,19 @@ class Scenario:
         self.shows("#state", f'without a zero byte, but is "{HOSTILE}')
         assert not self.exists("img")
 
+    def check_inspection(self):
+        self.page.run("document.querySelector('#key').value = ''")
+        self.press("#list-keys", ENTER)
+        self.press("#keys button[data-key]", ENTER)
+        self.shows("#state", "dead_letters: [")
+        self.call("source", "stuck", "Mail", {"behavior": "bug"})
+        self.press("#verdict a[data-key=stuck]", ENTER)
+        self.shows("#state", '"attempts":')
+        assert self.send("operate", "/api/v1/pending/kv/mailer/park", {})[0] == 200
+        assert self.send("read", "/api/v1/entities/kv/source?key=stuck")[0] == 403
+        wait_for("a healthy cluster", lambda: not self.exists("#verdict a"))
+        assert self.send("operate", "/api/v1/pending/kv/mailer/unpark", {})[0] == 200
+
     def check_actions(self):
         self.call("sink", HOSTILE, "Repair", {})
         self.press("#letters button", ENTER, ESCAPE)
@@ -110,6 +123,7 @@ class Scenario:
         self.check_reader()
         self.log_in("operate", "c")
         self.check_hostile_texts()
+        self.check_inspection()
         self.shows("#tree", "relay kv")
         self.save("operator")
         self.page.emulate(360, 3600, "dark")

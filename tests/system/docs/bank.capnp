@@ -30,3 +30,15 @@ struct Customer {         # The state with lists in examples.cpp.
   tickets @0 :List(Text);
   payments @1 :List(Pay);
 }
+
+# The examples of docs/write/flows.md and docs/write/tables.md.
+struct Cart {}
+struct Put { sku @0 :Text; }
+struct Added { isAvailable @0 :Bool; }
+struct Reserve {}
+struct Prompt { text @0 :Text; }
+struct Completion { text @0 :Text; }
+struct Follower {}
+struct Publish { text @0 :Text; }
+struct Score { player @0 :Text; points @1 :Int64; }
+struct Reindex {}

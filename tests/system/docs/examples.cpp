@@ -12,6 +12,68 @@
 #include "tests/actors/router/echo.capnp.h"
 #include "tests/system/docs/bank.capnp.h"
 
+// docs/write/flows.md and docs/write/tables.md
+namespace flow_examples {
+
+namespace us = understudy;
+using namespace bank;
+using namespace std::chrono_literals;
+
+struct product : us::entity<::Total> {
+  using messages = us::list<Reserve>;
+  void on(Reserve::Reader) {}
+};
+
+struct cart : us::entity<Cart> {
+  using requests = us::list<Put>;
+  using messages = us::list<us::answer<Reserve>>;
+
+  void on(Put::Reader put, us::responder<Added> client) {
+    send<Reserve>(us::ref<product>{put.getSku()}, {.name = client.id()});
+  }
+  void on(us::answer<Reserve> reserve) {
+    reply<Added>(reserve.name()).setIsAvailable(reserve.done());
+  }
+};
+
+struct model : us::effect {
+  using messages = us::list<Prompt>;
+  void on(Prompt::Reader prompt, Completion::Builder out) {
+    const auto response = http().post("https://model.example.com/complete", prompt.getText());
+    if (!response.ok()) throw us::rejected{response.body};
+    out.setText(response.body);
+  }
+};
+
+struct board : us::entity<Cart> {
+  using tables = us::list<us::table<Score, "scores">>;
+  using messages = us::list<Score>;
+
+  void on(Score::Reader score) {
+    rows<Score>().edit(us::key(score.getPoints(), score.getPlayer())).setPlayer(score.getPlayer());
+    for (const auto& best : rows<Score>().before("", 10)) log(best.value.getPlayer().cStr());
+  }
+};
+
+struct inbox : us::entity<Cart> {
+  using messages = us::list<Publish>;
+  void on(Publish::Reader) {}
+};
+
+struct author : us::entity<Cart> {
+  using tables = us::list<us::table<Follower, "followers">>;
+  using requests = us::list<Publish>;
+
+  void on(Publish::Reader post) {
+    if (!caller().is_in("editors")) throw us::forbidden{"only editors may publish"};
+    send_each<Publish, inbox>(rows<Follower>()).setText(post.getText());
+    send<Prompt>(us::ref<model>{}, {.name = "think", .attempts = 3, .within = 2min});
+    cancel<Prompt>("think");
+  }
+};
+
+}  // namespace flow_examples
+
 // docs/write/entities.md
 namespace list_examples {
 

@@ -153,7 +153,7 @@ def check_pattern(pattern):
 def check_entities():
     with cluster(AUCTION, "[service.house]", "a", secure=True) as (a,):
         a.call("house/account/ann/Deposit", '{"amount":100}')
-        a.call("house/auction/hat/Bid", '{"bidder":"ann","amount":10}', 422)
+        a.call("house/auction/hat/Bid", '{"amount":10}', 403)
         a.call("house/auction/hat/Open", '{"lastsMs":1}')
         a.call("house/account/ann", None)
         expect(a.http("/api/v1/dead-letters/house")[0], 200, "the list of dead letters")

@@ -34,7 +34,7 @@ struct with_unlisted_answer : understudy::entity<Ticket> {
 
 struct with_responder : understudy::entity<Ticket> {
   using requests = understudy::list<Hold>;
-  void on(Hold::Reader, understudy::responder<Ticket>) {}
+  void on(Hold::Reader, understudy::responder<Ticket>) const {}
 };
 
 struct coroutine {

@@ -38,7 +38,7 @@ set(expected_errors
     "the receiver does not list this message"
     "the class receives nothing"
     "does not list that answer"
-    "only a plain actor can reply later with a responder"
+    "a const handler cannot reply later with a responder"
     "a handler returns void and is not a coroutine"
     "the second parameter of a handler is Reply::Builder"
     "Reply must be the reply type of the receiver's handler"

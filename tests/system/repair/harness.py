@@ -131,8 +131,10 @@ class OperatedCluster(Cluster):
         for key in keys:
             self.wait_until(f"the value of key {key} on {node}", lambda: self.redis("GET", key, node=node) == value_of(key))
 
-    def call(self, node, path, body=None):
+    def call(self, node, path, body=None, caller=None):
         """Reads an entity of the auction house, or sends `body` exactly once."""
         method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": path})
+        if caller:
+            headers["Understudy-Caller"] = caller
         return self.wait_until(f"the reply to {path}", lambda: (reply := request(
             self.ports[node], method, "/api/v1/services/house/" + path, body, headers))[0] in range(200, 500) and reply)[1]

@@ -263,7 +263,7 @@ class CutLink(unittest.TestCase):
         """Returns the path of an auction with a bid. Opens another auction if a slow machine has made the bid late."""
         for attempt in range(100):
             cluster.call("c", f"{(lot := f'auction/{bidder}-{attempt}')}/Open", {"lastsMs": 1000})
-            cluster.call("c", f"{lot}/Bid", {"bidder": bidder, "amount": 7})
+            cluster.call("c", f"{lot}/Bid", {"amount": 7}, bidder)
             if f"'{bidder}'" in str(cluster.call("c", lot)):
                 return lot
         self.fail("no bid was accepted")

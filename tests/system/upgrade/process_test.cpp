@@ -1,5 +1,6 @@
 // Runs the recipes of docs/operate/upgrades.md and docs/operate/recovery.md, and the other recipes
 // for lost nodes and disks, with real processes.
+#include "runtime/cluster/schema_catalog.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "tests/support/process_cluster.hpp"
@@ -186,6 +187,35 @@ TEST(SchemaChange, IsRejectedUntilTheLeaderRunsTheNewVersion) {
   EXPECT_THAT(pay(R"({"onlyTry":true})"), HasSubstr(R"({"value":-30,"payments":2})"));
   for (const auto* node : {"a", "b", "c"}) run_version(node, "1");
   EXPECT_THAT(pay("{}"), HasSubstr(R"({"value":-60,"payments":3})"));
+}
+
+TEST(SchemaChange, KeepsAnIncompatibleProgramFromStartingOrJoining) {
+  const auto program = run_program(VERSIONED_BANK_PROGRAM);
+  operated_cluster cluster{raft};
+  const auto expect_refusal = [&](const std::string& node) {
+    EXPECT_EQ(cluster.wait_for_exit(node, 30s), 2);
+    EXPECT_THAT(cluster.output(node), HasSubstr("WideItem.id @0 has changed its type"));
+  };
+  for (const auto* node : {"c", "d"}) cluster.set_environment(node, {{"BANK_WIDE", "1"}});
+  cluster.stop("c");
+  cluster.start("c");
+  expect_refusal("c");
+  cluster.start_empty("c");
+  expect_refusal("c");
+  cluster.join("d", "a");
+  expect_refusal("d");
+  EXPECT_THAT(cluster.http_get("a", "/api/v1/nodes"), testing::Not(HasSubstr(R"("d")")));
+
+  const auto output = cluster.output("d");
+  const std::string option = "--accept-schema-change";
+  cluster.join("d", "a", {option, output.substr(output.rfind(option) + option.size() + 1, 8)});
+  ASSERT_TRUE(eventually([&] {
+    const auto view = load_view(**live_disk::open_read_only(cluster.data("a")));
+    return view && std::ranges::count(decode_catalog((*view).schemas.get())->back().layouts,
+                                      "WideItem", &type_layout::name) > 0;
+  })) << cluster.output("d");
+  cluster.start("c");
+  EXPECT_TRUE(cluster.wait_until_ready()) << cluster.output("c");
 }
 
 TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {

@@ -3,7 +3,7 @@
 import {byId, bytes, clock, count, duration, explanation, h, number, offer, percent, request, sentence, show, table} from "./dom.js";
 import {showGrid} from "./grid.js";
 import {showHistory} from "./history.js";
-import {prepareLookup, showDeadLetters} from "./tools.js";
+import {prepareLookup, showDeadLetters, withEntityLinks} from "./tools.js";
 
 const POLL_INTERVAL_MS = 1000;
 const POLL_TIMEOUT_MS = 2800;
@@ -24,7 +24,7 @@ function showBanner(level, title, reason, ...details) {
 
 function showVerdict({verdict, findings, cluster, node}) {
   // A reason may start with the name of a service or a node, whose case must not change.
-  const reason = text => `${/^(all|nodes?|no|the|messages) /.test(text) ? sentence(text) : text}.`;
+  const reason = text => withEntityLinks(`${/^(all|nodes?|no|the|messages) /.test(text) ? sentence(text) : text}.`);
   showBanner(verdict.level, sentence(verdict.level), reason(verdict.reason),
     verdict.next_step !== "" && h("p", h("b", "Next step: "), `${sentence(verdict.next_step)}.`),
     h("ul", findings.slice(1).map(each => h("li", reason(each.reason), " ", h("span.soft", `${sentence(each.next_step)}.`)))));
@@ -136,7 +136,7 @@ function draw(cluster) {
   const start = performance.now();
   if (!shown) {
     offer(byId("tree-node"), [[cluster.node, ""]]);
-    prepareLookup().catch(() => {});
+    prepareLookup(cluster).catch(() => {});
   }
   shown = cluster;
   shownAt = Date.now();

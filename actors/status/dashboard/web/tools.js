@@ -92,23 +92,68 @@ byId("letters").addEventListener("click", ({target}) => {
 
 // -- Entity lookup
 
-/** Offers the lookup if the program has entities with a public state. Throws if the node does not respond. */
-export async function prepareLookup() {
+const STUCK_SECONDS = 60;
+let canOperate = false;
+let entityTypes = [];
+let lookups = 0;
+
+/** Offers the entity types that the user may read. Throws if the node does not respond. */
+export async function prepareLookup(cluster) {
   const {services} = JSON.parse((await request("api/v1/services")).body);
-  const types = services.flatMap(service => service.entities.filter(each => each.public_state).map(each => (
-    [`${encodeURIComponent(service.name)}/${encodeURIComponent(each.name)}`, `${service.name}: ${each.name}`])));
-  offer(byId("entity"), types);
-  byId("lookup-card").hidden = types.length === 0;
+  canOperate = cluster.can_operate;
+  entityTypes = services.flatMap(service => service.entities.filter(each => canOperate || each.public_state).map(({name}) => (
+    {name, path: `${encodeURIComponent(service.name)}/${encodeURIComponent(name)}`, label: `${service.name}: ${name}`})));
+  offer(byId("entity"), entityTypes.map(each => [each.path, each.label]));
+  byId("list-stuck").hidden = !canOperate;
+  byId("lookup-card").hidden = entityTypes.length === 0;
 }
 
-let lookups = 0;
-byId("lookup").addEventListener("submit", async event => {
-  event.preventDefault();
+/** Returns the text for a response about one entity. An operator's report starts with the state. */
+function describeEntity(response) {
+  if (!response.ok) return response.body.includes('"exists":false') ? "The entity does not exist." : explanation(response);
+  if (!canOperate) return response.body;
+  const {exists, state, entity: _entity, time_ms: _now, ...parts} = JSON.parse(response.body);
+  const details = Object.entries(parts).filter(([, value]) => value != null && value.length !== 0);
+  return [exists ? JSON.stringify(state) : "The entity does not exist.",
+    ...details.map(([name, value]) => `${name}: ${JSON.stringify(value, null, 2)}`)].join("\n");
+}
+
+async function lookUp(key) {
   const lookup = ++lookups;
-  const key = byId("key").value;
+  const type = byId("entity").value;
+  byId("key").value = key;
   byId("state").textContent = "Waiting for the cluster…";
-  const text = await request(`api/v1/services/${byId("entity").value}/-?key=${encodeURIComponent(key)}`).then(
-    response => response.ok ? response.body : response.body.includes('"exists":false') ? "The entity does not exist." : explanation(response),
-    () => "The node did not respond.");
+  const text = await request(`api/v1/${canOperate ? `entities/${type}` : `services/${type}/-`}?key=${encodeURIComponent(key)}`)
+    .then(describeEntity, () => "The node did not respond.");
   if (lookup === lookups) byId("state").textContent = `${key}\n${text}`;
+}
+
+/** Shows one page of the keys at `path`, which has a query. */
+async function listKeys(path, cursor) {
+  const response = await request(cursor ? `${path}&cursor=${encodeURIComponent(cursor)}` : path).catch(() => null);
+  if (!response?.ok) return show(byId("keys"), h("p.bad", response ? explanation(response) : "The node did not respond."));
+  const page = JSON.parse(response.body);
+  show(byId("keys"), (page.keys ?? []).map(key => h("button", {"data-key": key}, key)),
+    page.cursor ? h("button", {"data-path": path, "data-cursor": page.cursor}, "Next page") : !page.keys?.length && h("p.soft", "No entities."));
+}
+
+/** Splits `text` into strings and links that look up the entities that the text names as type[key]. */
+export function withEntityLinks(text) {
+  return text.split(/(\w+\[[^\]\\]+\])/).map(part => {
+    const [, name, key] = /^(\w+)\[([^\]\\]+)\]$/.exec(part) ?? [];
+    const type = entityTypes.find(each => each.name === name);
+    return type ? h("a", {href: "#lookup-card", "data-type": type.path, "data-key": key}, part) : part;
+  });
+}
+
+byId("lookup").addEventListener("submit", event => {
+  event.preventDefault();
+  lookUp(byId("key").value);
+});
+byId("list-keys").addEventListener("click", () => listKeys(`api/v1/services/${byId("entity").value}?limit=50&prefix=${encodeURIComponent(byId("key").value)}`));
+byId("list-stuck").addEventListener("click", () => listKeys(`api/v1/entities/${byId("entity").value}?stuck_seconds=${STUCK_SECONDS}`));
+document.addEventListener("click", ({target: {dataset}}) => {
+  if (dataset?.type) byId("entity").value = dataset.type;
+  if (dataset?.key) lookUp(dataset.key);
+  if (dataset?.cursor) listKeys(dataset.path, dataset.cursor);
 });

@@ -2,10 +2,13 @@
 // value alignment and incremental scans.
 #include "tests/runtime/storage/state/state_contract.hpp"
 
+#include "runtime/service/key_scan.hpp"
+#include "runtime/service/request_changes.hpp"
 #include "tests/support/colliding_keys.hpp"
 
 #include <cstdint>
 #include <random>
+#include <set>
 #include <vector>
 
 namespace understudy::test {
@@ -231,6 +234,61 @@ TEST_P(State, ScansOneLargeSlotInBoundedChunks) {
     if (!bookmark.key.empty()) erase(bookmark.key);  // The scan resumes after a missing key.
   } while (cursor != 0 || bookmark.is_inside(0));
   EXPECT_EQ(seen, model);
+}
+
+TEST_P(State, ReadsOrderedKeysLikeASetAlsoThroughAWriteSet) {
+  std::mt19937 random{1};
+  const auto any_key = [&] {
+    return std::string{ordered_key_prefix} + static_cast<char>(random());
+  };
+  std::set<std::string> model;
+  put("unordered", "");
+  for (int round = 0; round < 200; ++round) {
+    request_changes changes;
+    if (round == 150) changes.clear(), model.clear();
+    for (auto count = random() % 40; count-- > 0;)
+      if (const auto key = any_key(); random() % 2 == 0)
+        changes.put(key, "v"), model.insert(key);
+      else
+        changes.erase(key), model.erase(key);
+    const key_range range{any_key(), any_key(), round % 2 == 0};
+    std::vector<std::string> expected;
+    std::ranges::copy_if(model, std::back_inserter(expected),
+                         [&](auto& key) { return range.from <= key && key < range.to; });
+    if (range.is_reverse) std::ranges::reverse(expected);
+    const std::size_t count = 1 + random() % 20;
+    expected.resize(std::min(expected.size(), count));
+    ASSERT_EQ(changes.ordered_keys(*state, range, count), expected);
+    for (const auto& each : changes.all()) change({each.kind, each.key, each.value});
+    ASSERT_EQ(state->ordered_keys(range, count), expected);
+  }
+  EXPECT_EQ(scan().size(), model.size());
+}
+
+TEST_P(State, ListsEachKeyOnceInPagesAlsoInALargeSlot) {
+  struct view final : request_view_base {
+    explicit view(const understudy::state& shown) : request_view_base(0), records(shown) {}
+    record_bytes get(std::string_view) override { return std::nullopt; }
+    void put(std::string_view, std::string) override {}
+    void erase(std::string_view) override {}
+    void clear() override {}
+    std::uint64_t size() override { return 0; }
+    std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
+      return records.scan(from, budget, f);
+    }
+    const understudy::state& records;
+  } records{*state};
+  std::multiset<std::string> stored;
+  std::multiset<std::string> listed;
+  for (int i = 0; i < 12'000; ++i)
+    put(*stored.insert(colliding_key(i)), ""), put(*stored.insert(std::to_string(i)), "");
+  for (std::optional<key_position> next = key_position{}; next;) {
+    auto page = scan_keys(records, "", *next, 1000);
+    ASSERT_LE(page.keys.size(), 1000u);
+    listed.insert(page.keys.begin(), page.keys.end());
+    next = page.next;
+  }
+  EXPECT_TRUE(listed == stored);
 }
 
 }  // namespace understudy::test

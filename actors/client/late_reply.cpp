@@ -1,0 +1,91 @@
+#include "actors/client/late_reply.hpp"
+
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/stored_record.hpp"
+
+namespace understudy {
+
+namespace {
+
+call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
+  const entities::stored_record<message::LateReply> late{bytes};
+  if (late->isReply())
+    return {.kind = outcome_kind::done,
+            .reply = std::string{text_of(late->getReply())},
+            .index = index};
+  if (late->isOpen()) return call_outcome::accepted(late->getId().cStr());
+  return {outcome_kind::unknown, message::Reason::NONE,
+          std::string{"this caller has no request with the id "} + late->getId().cStr() +
+              " at this entity, or the reply has expired"};
+}
+
+class reply_subscription final : public subscription {
+ public:
+  reply_subscription(std::string id, std::function<void(call_outcome)> on_end,
+                     std::function<bool()> is_abandoned, bool reads_once)
+      : id_(std::move(id)),
+        on_end_(std::move(on_end)),
+        is_abandoned_(std::move(is_abandoned)),
+        reads_once_(reads_once) {}
+
+  bool offer(const std::shared_ptr<const watched_value>& value) override {
+    if (is_closed()) return false;
+    if (value->is_stale) return true;
+    auto result = outcome_of_late_reply(value->bytes, value->index);
+    if (result.kind == outcome_kind::accepted && !reads_once_) return true;
+    if (result.kind != outcome_kind::done) result = call_outcome::accepted(id_);
+    std::exchange(on_end_, nullptr)(std::move(result));
+    return false;
+  }
+  bool is_closed() const override { return !on_end_ || is_abandoned_(); }
+
+ private:
+  std::string id_;
+  std::function<void(call_outcome)> on_end_;
+  std::function<bool()> is_abandoned_;
+  bool reads_once_;
+};
+
+}  // namespace
+
+late_reply::late_reply(const node_context& node, std::string service, execute_request& call,
+                       std::string resumed)
+    : service_(std::move(service)),
+      resumed_(std::move(resumed)),
+      read_(std::make_shared<capnp::MallocMessageBuilder>(32)) {
+  auto invoke = call.body->getRoot<message::Invoke>();
+  const auto asked = invoke.asReader();
+  auto read = read_->initRoot<message::Invoke>();
+  read.setEntity(asked.getEntity());
+  read.setKey(asked.getKey());
+  read.setType(asked.getType());
+  read.setCaller(asked.getCaller());
+  if (!resumed_.empty()) {
+    invoke.setResume(resumed_);
+    call.options = {.read_only = true};
+    call.options.reads.mode = read_policy::kind::bounded;  // Committed, with a staleness of 0.
+    return;
+  }
+  invoke.setAcceptsLateReply(true);
+  invoke.setIdempotencyKey(call.options.idempotency_key);
+  // The id and the reply must survive a failover.
+  const auto configured = node.entity_host->find_service(service_)->acknowledge;
+  if (call.options.acknowledge.value_or(configured) == acknowledgement::async)
+    call.options.acknowledge = acknowledgement::quorum;
+}
+
+call_outcome late_reply::unwrap(call_outcome result) const {
+  if (result.kind == outcome_kind::done) return outcome_of_late_reply(result.reply, result.index);
+  // A failure to read says nothing about the resumed request.
+  return resumed_.empty() ? std::move(result) : call_outcome::accepted(resumed_);
+}
+
+start_watch late_reply::wait(const std::string& id, std::function<void(call_outcome)> on_end,
+                             std::function<bool()> is_abandoned, bool reads_once) const {
+  read_->getRoot<message::Invoke>().setResume(id);
+  return {service_, read_,
+          std::make_shared<reply_subscription>(id, std::move(on_end), std::move(is_abandoned),
+                                               reads_once)};
+}
+
+}  // namespace understudy

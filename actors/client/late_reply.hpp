@@ -1,0 +1,42 @@
+#pragma once
+/// The caller's side of an open request, which the HTTP API and actor_transport share.
+///
+/// The call of a handler with a responder returns a message::LateReply. If the request is still
+/// open, the caller's node watches the record of the reply (actors/entity/watch_hub.hpp). From then
+/// on, the call ends only as done or as accepted.
+
+#include "actors/client/gateway.hpp"
+#include "actors/client/subscription.hpp"
+
+#include <functional>
+#include <memory>
+#include <string>
+
+namespace understudy {
+
+class late_reply {
+ public:
+  /// Adapts `call`, which holds the Invoke of a handler with a responder, before its submission.
+  /// @param resumed the id of the request that `call` only resumes, or an empty string.
+  late_reply(const node_context& node, std::string service, execute_request& call,
+             std::string resumed);
+
+  /// Converts the gateway's outcome of the call. The result is `accepted` if the request is open,
+  /// and `unknown` with the reason `none` if the resumed request does not exist.
+  call_outcome unwrap(call_outcome result) const;
+
+  /// Returns the message that makes the watch hub wait for the reply to the open request `id`.
+  /// Call at most once. Both functions run in the hub's context.
+  /// @param on_end receives the reply, or `accepted` if the reply has already expired.
+  /// @param is_abandoned returns true once the caller no longer waits.
+  /// @param reads_once ends the wait with `accepted` if the first read finds the request open.
+  start_watch wait(const std::string& id, std::function<void(call_outcome)> on_end,
+                   std::function<bool()> is_abandoned, bool reads_once = false) const;
+
+ private:
+  std::string service_;
+  std::string resumed_;
+  std::shared_ptr<capnp::MessageBuilder> read_;  ///< The Invoke to watch, without the id.
+};
+
+}  // namespace understudy

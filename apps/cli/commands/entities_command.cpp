@@ -1,0 +1,316 @@
+// The subcommands `entities` and `pending`, which are clients of actors/http/operator_api.hpp.
+
+#include "apps/cli/admin_client.hpp"
+#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/table.hpp"
+#include "runtime/json/json.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <random>
+#include <set>
+#include <thread>
+
+namespace understudy {
+
+namespace {
+
+using nlohmann::json;
+using query_parameters = std::multimap<std::string, std::string>;
+
+/// Ends the command with `code`, after printing the text.
+struct command_failure : std::runtime_error {
+  explicit command_failure(const std::string& text, int exit_code = exit_usage)
+      : std::runtime_error(text), code(exit_code) {}
+  int code;
+};
+
+/// Returns the member `name` of `object` as text, or an empty string if there is none.
+std::string field(const json& object, const char* name) {
+  const auto found = object.find(name);
+  return found == object.end() ? ""
+         : found->is_string()  ? found->get<std::string>()
+                               : found->dump();
+}
+
+std::string span_text(std::int64_t ms) {
+  const auto seconds = std::max<std::int64_t>(ms, 0) / 1000;
+  return seconds < 120    ? fmt::format("{} s", seconds)
+         : seconds < 7200 ? fmt::format("{} min", seconds / 60)
+                          : fmt::format("{} h", seconds / 3600);
+}
+
+std::uint64_t parse_seconds(const std::string& text) {
+  std::uint32_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  const std::map<std::string, std::uint64_t> units{{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
+  if (error != std::errc{} || !units.contains(end))
+    throw command_failure{"--stuck: write a time such as 30s, 5m, 2h or 1d"};
+  return number * units.at(end);
+}
+
+void print_work(const json& items, std::int64_t now_ms) {
+  text_table rows{{"KIND", "TYPE", "FROM", "TO", "AGE", "ID", "DETAILS"}};
+  for (const auto& each : items) {
+    std::vector<std::string> details;
+    if (each.contains("name")) details.push_back("named " + field(each, "name"));
+    if (const std::int64_t due = each["due_ms"]; due != 0)
+      details.push_back(due < now_ms ? "overdue by " + span_text(now_ms - due)
+                                     : "due in " + span_text(due - now_ms));
+    if (each["attempts"] != 0) details.push_back(field(each, "attempts") + " failed attempts");
+    for (const auto* name : {"failure", "waits_for"})
+      if (each.contains(name)) details.push_back(field(each, name));
+    rows.push_back({field(each, "kind"), field(each, "type"), field(each, "from"),
+                    field(each, "to"), span_text(now_ms - each["created_ms"].get<std::int64_t>()),
+                    field(each, "id"), fmt::format("{}", fmt::join(details, "; "))});
+  }
+  print(rows);
+}
+
+void print_entity(const json& report) {
+  print_line("{}: {}", field(report, "entity"),
+             report["exists"] == true ? field(report, "state") : "no state");
+  if (const auto flow = report.find("flow"); flow != report.end()) {
+    print_line("flow: {}{}", field(*flow, "phase"),
+               flow->contains("reason")
+                   ? " after " + field(*flow, "failed_step") + " failed: " + field(*flow, "reason")
+                   : "");
+    for (const auto& step : (*flow)["steps"])
+      print_line("  {}: {}{}", field(step, "name"), field(step, "status"),
+                 step["awaited"] == 0 ? "" : ", awaited answers: " + field(step, "awaited"));
+  }
+  for (const auto& table : report.value("tables", json::array())) {
+    print_line("table {}: {} rows", field(table, "name"), field(table, "size"));
+    for (const auto& row : table["rows"])
+      print_line("  {}: {}", field(row, "key"), field(row, "value"));
+  }
+  for (const auto* list : {"pending", "dead_letters"}) {
+    print_line("{}: {}", list == std::string_view{"pending"} ? "pending work" : "dead letters",
+               report[list].size());
+    if (!report[list].empty()) print_work(report[list], report["time_ms"]);
+  }
+  for (const auto& each : report["incomplete"]) print_line("{}", each.get<std::string>());
+}
+
+void print_summary(const json& summary) {
+  text_table rows{{"RECEIVER", "TYPE", "KIND", "COUNT", "OLDEST", ""}};
+  for (const auto& each : summary["types"])
+    rows.push_back({field(each, "receiver"), field(each, "type"), field(each, "kind"),
+                    field(each, "count"), span_text(each["oldest_ms"]),
+                    each["unknown"] == true ? "this program has no handler" : ""});
+  rows.size() > 1 ? print(rows) : print_line("no work is pending");
+  for (const auto& rule : summary["rules"])
+    print_line("parked: {} {}{}{}{}", field(rule, "receiver"),
+               field(rule, "type").empty() ? "(all types)" : field(rule, "type"),
+               field(rule, "key").empty() ? "" : " --key " + field(rule, "key"),
+               rule["discards"] == true ? " --discard" : "",
+               rule["partial"] == true ? " (only in some partitions; repeat park or unpark)" : "");
+  for (const auto& each : summary["broadcasts"])
+    print_line("broadcast {}: {} to {}, {} sent, finished in {} of {} partitions",
+               field(each, "id"), field(each, "type"), field(each, "entity"), field(each, "sent"),
+               field(each, "finished"), field(each, "partitions"));
+  if (summary.contains("incomplete")) print_line("{}", field(summary, "incomplete"));
+}
+
+class entities_client {
+ public:
+  entities_client(const app& application, const cluster_config& config, entities_options options)
+      : application_(application),
+        config_(config),
+        options_(std::move(options)),
+        words_(options_.words) {}
+
+  void run_entities() {
+    if (options_.action == "cancel") {
+      expect_words(1, 1, "entities cancel ID");
+      if (send("POST", "broadcasts/" + words_[0] + "/cancel")["existed"] == false)
+        throw command_failure{"there is no broadcast " + words_[0]};
+      return print_line("cancelled; the messages that were sent are still delivered");
+    }
+    const auto path = take_receiver(options_.action == "list"      ? 0
+                                    : options_.action == "inspect" ? 1
+                                                                   : 2);
+    if (options_.action == "list") return list_keys(path);
+    if (options_.action == "send") return broadcast(path);
+    expect_words(1, 1, "entities inspect ENTITY KEY");
+    const auto report = send("GET", "entities/" + path, {{"key", words_[0]}});
+    options_.json ? print_json(report) : print_entity(report);
+  }
+
+  void run_pending() {
+    if (options_.action == "list" && words_.empty()) {
+      if (!options_.key.empty())
+        throw command_failure{"--key needs a receiver: pending list RECEIVER --key KEY"};
+      const auto summary = send("GET", "pending");
+      return options_.json ? print_json(summary) : print_summary(summary);
+    }
+    const auto path = "pending/" + take_receiver(1);
+    expect_words(0, 1, "pending " + options_.action + " RECEIVER [TYPE]");
+    query_parameters query{{"type", words_.empty() ? "" : words_[0]}, {"key", options_.key}};
+    if (options_.action == "list") return list_pending(path, query);
+    if (options_.discard) query.emplace("discard", "true");
+    if (send("POST", path + "/" + options_.action, query).value("existed", true) == false)
+      throw command_failure{"there is no such rule; `pending list` shows the rules"};
+    print_line("{}", options_.action == "park"
+                         ? "parked until `pending unpark`; a timer is parked when it is due"
+                         : "unparked; `dead-letters` lists the work that was parked");
+  }
+
+ private:
+  /// Every request is safe to repeat, so a failover only delays the command.
+  json send(const char* method, const std::string& path, query_parameters query = {},
+            std::string body = {}) const {
+    const http_request request{method, "/api/v1/" + path, std::move(body), std::move(query)};
+    for (int attempt = 1;; ++attempt) {
+      auto response =
+          call_first_reachable(config_, admin_nodes(config_), request, 2 * call_timeout(config_));
+      if (response && response->status == 200) return json::parse(response->body);
+      const bool is_final = response && response->status < 500;
+      if (is_final || attempt == 3)
+        throw command_failure{response ? explanation_in(*response) : response.error().text,
+                              is_final && response->status != 401 && response->status != 403
+                                  ? exit_usage
+                                  : exit_failed};
+      std::this_thread::sleep_for(std::chrono::milliseconds{500});
+    }
+  }
+
+  static void print_json(const json& document) { fmt::print("{}\n", document.dump()); }
+
+  void expect_words(std::size_t min, std::size_t max, const std::string& usage) const {
+    if (words_.size() < min || words_.size() > max) throw command_failure{"usage: " + usage};
+  }
+
+  /// Removes `[SERVICE] RECEIVER` from the words, and returns SERVICE/RECEIVER. Up to `further`
+  /// words may follow. A receiver that the program lacks counts if it has pending work or a rule.
+  std::string take_receiver(std::size_t further) {
+    if (words_.empty()) throw command_failure{"name an entity type; see --help"};
+    std::set<std::pair<std::string, std::string>> all;
+    for (const auto& service : application_.services)
+      for (const auto& each : service.receivers()) all.emplace(service.name(), each.name);
+    const auto names = [&](const std::string& word) {
+      return std::ranges::count(all, word, [](auto& each) { return each.second; });
+    };
+    if (names(words_[0]) == 0 && (words_.size() == 1 || !all.contains({words_[0], words_[1]}))) {
+      const auto summary = send("GET", "pending");
+      for (const auto* list : {"types", "rules"})
+        for (const auto& each : summary[list])
+          all.emplace(field(each, "service"), field(each, "receiver"));
+    }
+    const bool has_service = words_.size() > 1 && all.contains({words_[0], words_[1]}) &&
+                             (words_.size() > further + 1 || names(words_[0]) == 0);
+    std::vector<std::string> choices;
+    std::vector<std::string> found;
+    for (const auto& [service, receiver] : all) {
+      choices.push_back(receiver);
+      if (has_service ? service == words_[0] && receiver == words_[1] : receiver == words_[0])
+        found.push_back(service + "/" + receiver);
+    }
+    if (found.empty())
+      throw command_failure{fmt::format("there is no entity type or effect {}; choose one of: {}",
+                                        words_[0], fmt::join(choices, ", "))};
+    if (found.size() > 1)
+      throw command_failure{"several services have " + words_[0] + "; name the service before it"};
+    words_.erase(words_.begin(), words_.begin() + (has_service ? 2 : 1));
+    return found.front();
+  }
+
+  /// Calls `f(page)` for each page, until `f` returns false.
+  template <class F>
+  void for_each_page(const std::string& path, const query_parameters& query, F f) const {
+    for (std::string cursor;;) {
+      auto with_cursor = query;
+      with_cursor.insert({{"cursor", cursor}, {"limit", "1000"}});
+      const auto page = send("GET", path, with_cursor);
+      if (!f(page) || (cursor = field(page, "cursor")).empty()) return;
+    }
+  }
+
+  void list_keys(const std::string& path) const {
+    expect_words(0, 0, "entities list ENTITY [--prefix P] [--stuck 5m]");
+    const bool only_stuck = !options_.stuck.empty();
+    query_parameters query{{"prefix", options_.prefix}};
+    if (only_stuck) query.emplace("stuck_seconds", std::to_string(parse_seconds(options_.stuck)));
+    std::set<std::string> printed;  // An entity can have stuck work on several pages.
+    for_each_page((only_stuck ? "entities/" : "services/") + path, query, [&](const json& page) {
+      for (const auto& key : page["keys"])
+        if (!only_stuck || printed.insert(key.get<std::string>()).second)
+          options_.json ? print_json(key) : print_line("{}", key.get<std::string>());
+      return true;
+    });
+  }
+
+  void list_pending(const std::string& path, const query_parameters& query) const {
+    json all{{"pending", json::array()}};
+    for_each_page(path, query, [&](const json& page) {
+      all["pending"].insert(all["pending"].end(), page["pending"].begin(), page["pending"].end());
+      all["time_ms"] = page["time_ms"];
+      all["has_more"] = page.contains("cursor");
+      return all["pending"].size() < 1000;
+    });
+    if (options_.json) return print_json(all);
+    all["pending"].empty() ? print_line("no such work is pending")
+                           : print_work(all["pending"], all["time_ms"]);
+    if (all["has_more"] == true) print_line("more work may follow; select it by TYPE or --key");
+  }
+
+  void broadcast(const std::string& path) const {
+    expect_words(1, 2, "entities send ENTITY MESSAGE [JSON] --all");
+    if (!options_.all)
+      throw command_failure{"pass --all to send to every entity, or use `call` for one entity"};
+    const auto id =
+        options_.id.empty() ? fmt::format("{:08x}", std::random_device{}()) : options_.id;
+    print_line(
+        "broadcast {0}: repeat this command with --id {0} to follow it, or run `entities cancel "
+        "{0}`",
+        id);
+    send("POST", "entities/" + path + "/" + words_[0],
+         {{"id", id}, {"rate", std::to_string(options_.rate)}}, words_.size() > 1 ? words_[1] : "");
+    std::optional<std::chrono::steady_clock::time_point> finished_at;
+    for (unsigned round = 1;;
+         ++round, std::this_thread::sleep_for(std::chrono::milliseconds{250})) {
+      std::fflush(stdout);
+      const auto summary = send("GET", "pending");
+      if (summary.contains("incomplete")) continue;
+      const auto& all = summary["broadcasts"];
+      const auto own =
+          std::find_if(all.begin(), all.end(), [&](const json& each) { return each["id"] == id; });
+      if (own == all.end() || (*own)["started"] != (*own)["partitions"])
+        throw command_failure{"the broadcast was cancelled", exit_failed};
+      const auto now = std::chrono::steady_clock::now();
+      if (!finished_at && (*own)["finished"] == (*own)["partitions"]) finished_at = now;
+      // The messages are handled once no pending message of their type is as old as they are.
+      const auto is_delivering = [&](const json& each) {
+        return each["kind"] == "message" && each["receiver"] == (*own)["entity"] &&
+               each["type"] == (*own)["type"] &&
+               std::chrono::milliseconds{each["oldest_ms"].get<std::int64_t>()} >=
+                   now - *finished_at;
+      };
+      if (finished_at &&
+          std::none_of(summary["types"].begin(), summary["types"].end(), is_delivering))
+        return print_line("delivered to {} entities; `dead-letters` lists those that have failed",
+                          field(*own, "sent"));
+      if (round % 8 == 0) print_line("{} sent", field(*own, "sent"));
+    }
+  }
+
+  const app& application_;
+  const cluster_config& config_;
+  const entities_options options_;
+  std::vector<std::string> words_;  ///< The words that take_receiver() has left.
+};
+
+}  // namespace
+
+int run_entities_command(const app& application, const cluster_config& config,
+                         const entities_options& options, bool is_pending) try {
+  entities_client client{application, config, options};
+  is_pending ? client.run_pending() : client.run_entities();
+  return exit_ok;
+} catch (const command_failure& e) {
+  return report_failure(e.what(), e.code);
+}
+
+}  // namespace understudy

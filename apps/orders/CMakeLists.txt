@@ -1,0 +1,2 @@
+understudy_schemas(TARGET orders_schemas FILES orders.capnp)
+understudy_executable(orders SOURCES main.cpp LINK understudy::app orders_schemas)

@@ -1,0 +1,37 @@
+@0xd8a4a814b3227b0e;
+# The encoding of the schema catalog, whose fields runtime/cluster/schema_catalog.hpp documents.
+
+using Cxx = import "/capnp/c++.capnp";
+$Cxx.namespace("understudy::message");
+
+struct SchemaCatalog {
+  programs @0 :List(Program);
+
+  struct Program {
+    version @0 :Text;
+    types @1 :List(Type);
+    layouts @2 :List(Layout);
+  }
+
+  struct Type {
+    service @0 :Text;
+    role @1 :Text;
+    id @2 :UInt64;
+    layout @3 :UInt32;
+  }
+
+  struct Layout {
+    name @0 :Text;
+    fields @1 :List(Field);
+  }
+
+  struct Field {
+    ordinal @0 :UInt16;
+    name @1 :Text;
+    type @2 :Text;
+    layout @3 :UInt32 = 0xffffffff;
+    offset @4 :UInt32;
+    unionCase @5 :Text;
+    defaultValue @6 :Text;
+  }
+}

@@ -1,0 +1,34 @@
+#pragma once
+/// The schema check: pure functions that compare the stored types of a program with the cluster's
+/// schema catalog, by the evolution rules of Cap'n Proto.
+///
+/// Either side may have further fields, enumerants and types, so that upgrades and rollbacks pass
+/// alike. The catalog forgets a version of a type only for a version that has all of its fields.
+/// Suppose that version 2 adds `note @2 :Text` and is rolled back, and that version 3 adds
+/// `count @2 :Int32`. Version 3 can follow version 1, but would misread the records of version 2.
+///
+/// `accepted` is the value of the option `--accept-schema-change`. The value is a hash of the
+/// incompatible changes, so an option that stays in a unit file accepts no later mistake.
+
+#include "runtime/cluster/schema_catalog.hpp"
+
+namespace understudy {
+
+/// Checks that `own` can read the data that the versions in the encoded `catalog` have stored.
+/// @returns true if the catalog already covers `own`, and false if add_schemas() would change it.
+///   Errors: corrupted, and invalid_config with the changed fields and the value for `accepted`.
+result<bool> check_schemas(std::string_view catalog, const program_schemas& own,
+                           std::string_view accepted = {});
+
+/// Returns the encoded `catalog` with `own`, and without the types that an accepted change
+/// replaces. Forgets the oldest versions beyond catalog_bytes_max. Errors: as for check_schemas(),
+/// and invalid_config if `own` alone is too large.
+result<std::string> add_schemas(std::string_view catalog, const program_schemas& own,
+                                std::string_view accepted = {});
+
+/// Returns a warning for each message type of the newest version in `catalog` that a receiver has
+/// lost while it has gained a new one, as happens when a struct is renamed without its type id.
+std::vector<std::string> find_renamed_messages(std::string_view catalog,
+                                               const program_schemas& own);
+
+}  // namespace understudy

@@ -1,0 +1,77 @@
+#pragma once
+/// What the dispatcher needs to know about the program and the node on which it runs. A node
+/// implements this interface (node_environment.hpp), and so does understudy::alone. Unit tests
+/// therefore run the same code for timers, open requests, tables and steps as a cluster.
+
+#include "runtime/entity/invocation.hpp"
+#include "runtime/entity/work_tally.hpp"
+#include "runtime/node/crash_ledger.hpp"
+#include "runtime/service/execute.hpp"
+
+#include <kj/function.h>
+
+namespace understudy::entities {
+
+/// The defaults follow from the default of `link.max_frame`.
+struct dispatch_limits {
+  /// For a message, a late reply and a row. Also the size at which a batch is full.
+  std::size_t message_bytes = 1u << 20;
+  std::size_t handler_bytes = 16u << 20;  ///< For all changes of one handler.
+  std::size_t outbox_bytes = 64u << 20;   ///< See service::outbox_limit().
+  std::int64_t reply_retention_ms = 86'400'000;
+};
+
+struct receiver_name {
+  std::string_view service;
+  std::string_view name;
+};
+
+/// Identifies the log lines of one request on one node.
+struct log_token {
+  std::string_view node = {};
+  std::uint64_t incarnation = 0;
+  std::uint64_t number = 0;  ///< 0 until the request has logged a line.
+};
+
+/// One call of entity::log().
+struct log_line {
+  std::string entity;
+  std::string key;
+  std::string text;
+};
+
+class dispatch_environment {
+ public:
+  virtual const std::string& service_name() const = 0;
+  virtual dispatch_limits limits() const = 0;
+  /// Returns the entity type `name` of this service, or null.
+  virtual const detail::receiver_info* find_entity(std::string_view name) const = 0;
+  /// Returns the receiver of `message`. Throws std::logic_error if the program lacks its class.
+  virtual receiver_name locate(const detail::outgoing_message& message) = 0;
+  /// Returns the partition of an entity of any service, or nullopt if the service is unknown.
+  virtual std::optional<std::uint32_t> partition_of(receiver_name entity,
+                                                    std::string_view key) const = 0;
+
+  /// See entity_host::writer_of().
+  virtual std::uint64_t writer() const { return 0; }
+  /// See work_index::backlog_bytes().
+  virtual std::uint64_t backlog_bytes(const std::string&, bool /*is_effect*/) const { return 0; }
+  virtual crash_verdict verdict(work_id) const { return crash_verdict::run; }
+  /// Calls `handler`, and attributes a crash or a stall to `work`. 0 stands for a client's request.
+  virtual void supervise(work_id, const char* /*label*/, kj::FunctionParam<void()> handler) {
+    handler();
+  }
+  /// Converts the current exception of `handler`, like rejection_from_handler(). `request` is null
+  /// unless a client has sent it.
+  virtual rejection explain_exception(const detail::handler_info& handler,
+                                      capnp::AnyPointer::Reader request) = 0;
+  /// Counts concluded work in the metrics. `outcome` is a string literal.
+  virtual void count(work_kind, message::StoredMessage::Reader, std::string_view /*outcome*/) {}
+  /// Holds `line` until the commit of a log record with `token`. Sets the token if it is new.
+  virtual void log_after_commit(log_token& token, log_line line) = 0;
+
+ protected:
+  ~dispatch_environment() = default;
+};
+
+}  // namespace understudy::entities

@@ -1,0 +1,102 @@
+// Implements <understudy/http.hpp>: the rules that are the same on a real and a simulated network.
+#include <understudy/http.hpp>
+#include <understudy/service.hpp>
+
+#include "runtime/ports/http_transport.hpp"
+#include "runtime/printable.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+
+namespace understudy::http {
+
+namespace {
+
+/// Returns true if `text` is a token (RFC 9110, 5.6.2), as a method and a header's name must be.
+bool is_http_token(std::string_view text) {
+  return !text.empty() && std::ranges::all_of(text, [](char c) {
+    return c > ' ' && c <= '~' &&
+           std::string_view{"\"(),/:;<=>?@[\\]{}"}.find(c) == std::string::npos;
+  });
+}
+
+bool has_header(const request& outgoing, const char* name) {
+  return std::ranges::any_of(outgoing.headers, [name](const auto& each) {
+    return ::strcasecmp(each.first.c_str(), name) == 0;
+  });
+}
+
+/// Returns the host and port of a valid URL. Errors show no other part, because the status
+/// publishes them, and the credentials, the path and the query may contain secrets.
+std::string host_of_url(std::string_view url) {
+  url.remove_prefix(url.find("//") + 2);
+  url = url.substr(0, url.find_first_of("/?#"));
+  return std::string{url.substr(url.rfind('@') + 1)};
+}
+
+/// Returns why `outgoing` cannot be sent, or null.
+const char* problem_of_request(const request& outgoing) {
+  const auto& url = outgoing.url;
+  if (!(url.starts_with("http://") || url.starts_with("https://")) || host_of_url(url).empty())
+    return "the URL must start with http:// or https:// and a host";
+  if (url.find(' ') != url.npos || printable(url) != url)
+    return "the URL contains a space or a control character; percent-encode the character";
+  if (!is_http_token(outgoing.method)) return "the method must be a word such as GET or POST";
+  if (!outgoing.body.empty() && (outgoing.method == "GET" || outgoing.method == "HEAD"))
+    return "GET and HEAD have no body; choose another method";
+  if (outgoing.timeout.count() <= 0) return "the timeout must be positive";
+  for (const auto& [name, value] : outgoing.headers)
+    if (!is_http_token(name) || value.find_first_of(std::string_view{"\r\n\0", 3}) != value.npos)
+      return "the name of a header is invalid, or its value contains a line break";
+  if (has_header(outgoing, "Content-Length") || has_header(outgoing, "Transfer-Encoding"))
+    return "the client sets the length of the body; omit Content-Length and Transfer-Encoding";
+  return nullptr;
+}
+
+}  // namespace
+
+client::client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
+               std::stop_token stop)
+    : transport_(std::move(transport)),
+      idempotency_key_(std::move(idempotency_key)),
+      stop_(std::move(stop)) {}
+
+response client::send(request outgoing) const {
+  if (!has_header(outgoing, "Idempotency-Key"))
+    outgoing.headers["Idempotency-Key"] = idempotency_key_;
+  if (!outgoing.body.empty() && !has_header(outgoing, "Content-Type"))
+    outgoing.headers["Content-Type"] = outgoing.content_type;
+  if (const char* problem = problem_of_request(outgoing))
+    throw rejected{std::string{"invalid HTTP request: "} + problem};
+  const auto failed = [&outgoing](const std::string& cause) {
+    return std::runtime_error{outgoing.method + " to " + host_of_url(outgoing.url) + ": " + cause};
+  };
+  if (!transport_) throw failed("a simulation has no network; set cluster_options::answer_http");
+  if (stop_.stop_requested()) throw failed("the effect was stopped");
+  response received;
+  try {
+    received = transport_->exchange(outgoing, stop_);
+  } catch (const rejected&) {
+    throw;
+  } catch (const std::runtime_error& e) {
+    throw failed(e.what());
+  }
+  if (received.body.size() > outgoing.response_bytes_max)
+    throw failed("the response exceeds " + std::to_string(outgoing.response_bytes_max) +
+                 " bytes; raise response_bytes_max");
+  if (received.status == 408 || received.status == 429 || received.status >= 500)
+    throw failed("status " + std::to_string(received.status) +
+                 (received.body.empty() ? "" : ": " + printable(received.body.substr(0, 200))));
+  return received;
+}
+
+response client::get(std::string url) const {
+  return send({.url = std::move(url)});
+}
+
+response client::post(std::string url, std::string body) const {
+  return send({.method = "POST", .url = std::move(url), .body = std::move(body)});
+}
+
+}  // namespace understudy::http

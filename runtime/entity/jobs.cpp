@@ -1,0 +1,249 @@
+#include "runtime/entity/jobs.hpp"
+
+#include "runtime/entity/dispatcher.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/service/key_scan.hpp"
+#include "runtime/service/record_kinds.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace understudy::entities {
+
+namespace {
+
+using message::Job;
+using message::StoredMessage;
+
+/// The number of rows, entities or effects that one step visits.
+constexpr std::size_t job_step_items_max = 512;
+/// The delay of a job that waits for a backlog to shrink, and of one that waits for an upgrade.
+constexpr std::int64_t job_backlog_delay_ms = 20;
+constexpr std::int64_t job_blocked_delay_ms = 1000;
+constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
+constexpr std::string_view deadline_job_prefix = "effect/";
+
+std::string table_job_prefix(std::uint64_t table) {
+  return "table/" + sortable_hex(table) + '/';
+}
+
+void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
+             const outbox::message_filler& fill = {}) {
+  records.put(section::job, name, serialize<StoredMessage>([&](auto job) {
+                job.setCreatedMillis(records.records().now_ms());
+                job.setDueMillis(due_ms);
+                job.initJob().setKind(kind);
+                if (fill) fill(job);
+              }));
+}
+
+void queue_table_job(outbox& records, std::uint64_t table, Job::Kind kind,
+                     const outbox::message_filler& fill = {}) {
+  const auto prefix = table_job_prefix(table);
+  const bool is_first =
+      records.names(section::job, prefix, "", 1).empty() || mutant(bug::fan_out_overtakes);
+  put_job(records, prefix + sortable_hex(records.next_serial()), kind,
+          is_first ? records.records().now_ms() : INT64_MAX, [&](auto job) {
+            job.getJob().setTable(table);
+            if (fill) fill(job);
+          });
+}
+
+/// One step of a job. Edits a copy of the job's record, and ends by storing or erasing the record.
+class job_step {
+ public:
+  job_step(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
+      : handlers_(handlers),
+        records_(handlers.hidden_records()),
+        environment_(records_.environment()),
+        name_(name),
+        stored_(stored) {
+    copy_.setRoot(stored);
+    job_ = copy_.getRoot<StoredMessage>().getJob();
+  }
+
+  void run() {
+    switch (job_.getKind()) {
+      case Job::Kind::SWEEP_TABLE: return sweep_table();
+      case Job::Kind::FAN_OUT: return fan_out();
+      case Job::Kind::BROADCAST: return broadcast();
+      case Job::Kind::END_EFFECT: return end_effect();
+      case Job::Kind::PARK_EFFECTS: return park_effects();
+    }
+    continue_after(job_blocked_delay_ms);  // A newer version has started the job.
+  }
+
+ private:
+  std::string cursor() { return std::string{text_of(job_.asReader().getAfter())}; }
+
+  void continue_after(std::int64_t delay_ms) {
+    copy_.getRoot<StoredMessage>().setDueMillis(records_.records().now_ms() + delay_ms);
+    records_.put(section::job, name_, to_bytes(copy_));
+  }
+
+  /// Erases this job, and makes the table's next job due.
+  void finish_table_job() {
+    records_.erase(section::job, name_);
+    for (const auto& next : records_.names(section::job, table_job_prefix(job_.getTable()), "", 1))
+      records_.put(section::job, next,
+                   edited_copy(*stored_message{records_.get(section::job, next)},
+                               [&](auto job) { job.setDueMillis(records_.records().now_ms()); }));
+  }
+
+  std::vector<std::string> next_rows() {
+    return records_.names(section::row, sortable_hex(job_.getTable()), cursor(),
+                          job_step_items_max);
+  }
+
+  /// The cursor keeps RocksDB from reading the tombstones of the earlier steps again.
+  void sweep_table() {
+    handlers_.note_reclaiming();
+    const auto rows = next_rows();
+    for (const auto& row : rows) records_.erase(section::row, row);
+    if (rows.size() < job_step_items_max) return finish_table_job();
+    job_.setAfter(data_of(rows.back()));
+    continue_after(0);
+  }
+
+  receiver_name receiver() const {
+    return {stored_.getReceiver().getService().cStr(), stored_.getReceiver().getName().cStr()};
+  }
+
+  /// Returns true if the channel to `partition` is too long for further bulk messages. A short
+  /// channel keeps the latency of other messages low, and their senders from being rejected.
+  bool is_congested(std::uint32_t partition) const {
+    const auto limits = environment_.limits();
+    return environment_.backlog_bytes(
+               std::string{receiver().service} + '/' + std::to_string(partition), false) >=
+           std::min(limits.outbox_bytes / 4 + 1, limits.message_bytes);
+  }
+
+  void send(std::uint32_t partition, std::string_view key) {
+    handlers_.note_growth();
+    records_.send(receiver().service, partition, [&](StoredMessage::Builder sent) {
+      sent.setSender(stored_.getSender());
+      set_address(sent.initReceiver(), receiver(), key);
+      sent.setType(stored_.getType());
+      sent.setBody(stored_.getBody());
+      sent.setWantsAnswer(stored_.getWantsAnswer());
+    });
+    job_.setSent(job_.getSent() + 1);
+  }
+
+  void fan_out() {
+    const auto rows = next_rows();
+    auto row = rows.begin();
+    std::optional<std::int64_t> delay_ms;
+    for (; row != rows.end(); ++row) {
+      const auto key = std::string_view{*row}.substr(sortable_hex(0).size());
+      const auto partition = environment_.partition_of(receiver(), key);
+      delay_ms = !partition                  ? std::optional{job_blocked_delay_ms}
+                 : is_congested(*partition)  ? std::optional{job_backlog_delay_ms}
+                 : handlers_.is_batch_full() ? std::optional{std::int64_t{0}}
+                                             : std::nullopt;
+      if (delay_ms) break;
+      send(*partition, key);  // The receiver makes a dead letter of a key that no entity can have.
+    }
+    if (!delay_ms && rows.size() < job_step_items_max) return finish_table_job();
+    if (row != rows.begin()) job_.setAfter(data_of(*std::prev(row)));
+    continue_after(delay_ms.value_or(0));
+  }
+
+  /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
+  void broadcast() {
+    if (job_.getIsFinished()) return records_.erase(section::job, name_);
+    const auto partition = records_.records().partition().index;
+    if (is_congested(partition)) return continue_after(job_backlog_delay_ms);
+    const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
+    const auto count = std::clamp(job_.getRatePerSecond() / 10, 1.0,
+                                  static_cast<double>(std::min(fitting, job_step_items_max)));
+    const auto prefix = kind_prefix(receiver().name);
+    const auto page = scan_keys(records_.records(), prefix, {job_.getSlot(), cursor()},
+                                static_cast<std::size_t>(count));
+    for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(prefix.size()));
+    job_.setIsFinished(!page.next);
+    if (!page.next) return continue_after(finished_broadcast_kept_ms);
+    job_.setSlot(page.next->slot);
+    job_.setAfter(data_of(page.next->key));
+    const auto pause_ms = 1000 * static_cast<double>(page.keys.size()) / job_.getRatePerSecond();
+    continue_after(static_cast<std::int64_t>(std::ceil(std::min(pause_ms, 1e12))));
+  }
+
+  void end_effect() {
+    records_.erase(section::job, name_);
+    handlers_.abandon_effect(name_.substr(deadline_job_prefix.size()),
+                             "the effect has not succeeded within its time limit");
+  }
+
+  void park_effects() {
+    handlers_.note_reclaiming();
+    const auto effects = records_.names(section::sent, "", cursor(), job_step_items_max);
+    auto each = effects.begin();
+    for (std::size_t read_bytes = 0;
+         each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
+      read_bytes += handlers_.apply_park_rules(effect_of_sent(*each));
+    if (effects.empty()) return records_.erase(section::job, name_);
+    job_.setAfter(data_of(*std::prev(each)));
+    continue_after(0);
+  }
+
+  dispatcher& handlers_;
+  outbox& records_;
+  const dispatch_environment& environment_;
+  std::string_view name_;
+  StoredMessage::Reader stored_;
+  small_message_builder copy_;
+  Job::Builder job_{nullptr};
+};
+
+}  // namespace
+
+void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill) {
+  queue_table_job(records, table, Job::Kind::FAN_OUT, fill);
+}
+
+void start_sweep(outbox& records, std::uint64_t table) {
+  queue_table_job(records, table, Job::Kind::SWEEP_TABLE);
+}
+
+void start_broadcast(outbox& records, std::string_view id, std::string_view entity,
+                     std::uint64_t type, std::string_view body, double rate_per_second) {
+  if (!(rate_per_second > 0)) throw rejected{"the rate of a broadcast must be positive"};
+  const auto name = broadcast_job_name(id);
+  if (const stored_message started{records.get(section::job, name)}; started.exists()) {
+    if (started->getReceiver().getName().cStr() == entity && started->getType() == type &&
+        text_of(started->getBody()) == body)
+      return;
+    throw rejected{"the broadcast " + std::string{id} + " has another message; choose a new id"};
+  }
+  const auto& service = records.environment().service_name();
+  put_job(records, name, Job::Kind::BROADCAST, records.records().now_ms(), [&](auto job) {
+    set_address(job.initSender(), {service, "broadcast"}, id);
+    set_address(job.initReceiver(), {service, entity}, "");
+    job.setType(type);
+    job.setBody(data_of(body));
+    job.getJob().setRatePerSecond(rate_per_second);
+  });
+}
+
+void start_parking_effects(outbox& records) {
+  put_job(records, "park", Job::Kind::PARK_EFFECTS, records.records().now_ms());
+}
+
+void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms) {
+  put_job(records, deadline_job_name(effect), Job::Kind::END_EFFECT, due_ms);
+}
+
+std::string broadcast_job_name(std::string_view id) {
+  return "broadcast/" + std::string{id};
+}
+
+std::string deadline_job_name(std::string_view effect) {
+  return std::string{deadline_job_prefix}.append(effect);
+}
+
+void run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {
+  job_step{handlers, name, job}.run();
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,41 @@
+#pragma once
+/// Jobs: the framework's own long-running work in a partition, such as a fan-out to 100,000 rows.
+///
+/// A job is a hidden record with a due time, which the relay fires like a timer. Each firing does a
+/// bounded step, and stores the job's cursor in the same log entry as the step's messages. A job
+/// therefore shares the node's background_budget, and continues exactly once after a failover.
+///
+/// | name               | job                                                     |
+/// |--------------------|---------------------------------------------------------|
+/// | table/TABLE/SERIAL | a fan-out over a table, or the sweep of a cleared table |
+/// | broadcast/ID       | a message to every entity of a type                     |
+/// | effect/NAME        | the deadline of an effect                               |
+/// | park               | applies the park rules to the pending effects           |
+///
+/// The jobs of one table run one after another: only the first has a due time. Two posts thus reach
+/// each follower in order, and a sweep waits for the fan-outs that still need the rows.
+
+#include "runtime/entity/outbox.hpp"
+
+namespace understudy::entities {
+
+class dispatcher;
+
+/// Queues a fan-out of the message that `fill` writes, whose receiver has no key.
+void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill);
+/// Queues the deletion of all rows of `table`.
+void start_sweep(outbox& records, std::uint64_t table);
+/// Starts to send the serialized message `body` to each entity of the type `entity`. Does nothing
+/// if the broadcast `id` exists.
+void start_broadcast(outbox& records, std::string_view id, std::string_view entity,
+                     std::uint64_t type, std::string_view body, double rate_per_second);
+void start_parking_effects(outbox& records);
+void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms);
+
+std::string broadcast_job_name(std::string_view id);
+std::string deadline_job_name(std::string_view effect);
+
+/// Runs one step of the job `name`, which is due and whose record is `job`.
+void run_job(dispatcher& handlers, std::string_view name, message::StoredMessage::Reader job);
+
+}  // namespace understudy::entities

@@ -1,0 +1,45 @@
+#pragma once
+/// The dispatch_environment of one partition on a running node.
+
+#include "runtime/entity/dispatch_environment.hpp"
+#include "runtime/entity/entity_host.hpp"
+
+namespace understudy::entities {
+
+class node_environment final : public dispatch_environment {
+ public:
+  node_environment(const entity_host& host, const hosted_service& owner, std::uint32_t partition)
+      : host_(host), owner_(owner), partition_(partition) {}
+
+  const std::string& service_name() const override { return owner_.name(); }
+  dispatch_limits limits() const override;
+  const detail::receiver_info* find_entity(std::string_view name) const override;
+  receiver_name locate(const detail::outgoing_message& message) override;
+  std::optional<std::uint32_t> partition_of(receiver_name entity,
+                                            std::string_view key) const override;
+  std::uint64_t writer() const override { return host_.writer_of(owner_, partition_); }
+  std::uint64_t backlog_bytes(const std::string& destination, bool is_effect) const override {
+    return owner_.index.backlog_bytes(partition_, destination, is_effect);
+  }
+  crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
+  void supervise(work_id work, const char* label, kj::FunctionParam<void()> handler) override;
+  rejection explain_exception(const detail::handler_info& handler,
+                              capnp::AnyPointer::Reader request) override;
+  void count(work_kind kind, message::StoredMessage::Reader work,
+             std::string_view outcome) override;
+  void log_after_commit(log_token& token, log_line line) override;
+
+ private:
+  const entity_host& host_;
+  const hosted_service& owner_;
+  std::uint32_t partition_;
+};
+
+/// Writes the lines that wait for the log record `name` with `value`, which a local replica has
+/// just applied, to the node's log.
+///
+/// The lines are only in the memory of the node that ran the handler, and the first commit of their
+/// token takes them. Neither another replica nor a replay of the entry can therefore repeat a line.
+void print_committed_lines(const entity_host& host, std::string_view name, std::string_view value);
+
+}  // namespace understudy::entities

@@ -1,0 +1,59 @@
+#pragma once
+/// The parameter with which a handler of an entity or a plain actor replies later.
+
+#include <understudy/service.hpp>
+
+#include "runtime/entity/call_transport.hpp"
+#include "runtime/entity/invocation.hpp"
+
+#include <string>
+#include <utility>
+
+namespace understudy {
+
+/// Keeps a request open. A handler receives a responder if the handler has the signature
+/// `void on(M::Reader, responder<Reply>)`.
+///
+/// An entity stores id(), and a later handler passes the id to entity::reply(). The request stays
+/// open across failovers. The responder itself is valid only until the handler returns.
+///
+/// A plain actor stores the responder. Copies refer to the same request, and only the first
+/// response counts. Without a response, the caller's outcome is unknown after its timeout.
+template <class Reply>
+class responder {
+ public:
+  /// The Cap'n Proto struct type of the reply, named as in Cap'n Proto's Builders.
+  using Builds = Reply;  // NOLINT(readability-identifier-naming)
+
+  /// @internal Takes over the request of `run`.
+  explicit responder(detail::invocation& run)
+      : entity_(run.actions),
+        id_(entity_ != nullptr ? entity_->open_request() : std::string{}),
+        complete_(std::exchange(run.complete, nullptr)) {}
+
+  /// Returns the id of an entity's open request: at most 32 letters and digits, unique among the
+  /// entity's requests. Returns an empty string in a plain actor.
+  const std::string& id() const { return id_; }
+  /// Sends the reply that `fill(Reply::Builder)` writes.
+  template <class Fill = detail::no_fill>
+  void reply(Fill fill = {}) const {
+    if (entity_ != nullptr)
+      return void(
+          fill(entity_->add_reply(id_, capnp::Schema::from<Reply>()).template initAs<Reply>()));
+    capnp::MallocMessageBuilder message{64};
+    fill(message.initRoot<Reply>());
+    complete_(true, to_bytes(message));
+  }
+  /// Rejects the request with the explanation `text`. In an entity, throws `rejected`.
+  void reject(std::string text) const {
+    if (entity_ != nullptr) throw rejected{text};
+    complete_(false, std::move(text));
+  }
+
+ private:
+  detail::entity_actions* entity_;
+  std::string id_;
+  detail::deferred_reply complete_;
+};
+
+}  // namespace understudy

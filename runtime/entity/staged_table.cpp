@@ -1,0 +1,223 @@
+#include "runtime/entity/staged_table.hpp"
+
+#include "runtime/entity/jobs.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/storage/state/ordered_overlay.hpp"
+
+#include <fmt/format.h>
+#include <kj/encoding.h>
+
+#include <bit>
+#include <cmath>
+
+namespace understudy::detail {
+
+void append_key_part(std::string& key, bool is_negative, std::uint64_t bits) {
+  (key += is_negative ? '-' : '0') += entities::sortable_hex(bits);
+}
+
+void append_key_part(std::string& key, double number) {
+  if (std::isnan(number)) throw rejected{"a part of a key is NaN, which has no order"};
+  // Flipping the sign bit, and all bits of a negative number, orders IEEE 754 numbers as integers.
+  const auto bits = std::bit_cast<std::uint64_t>(number + 0.0);  // Turns -0.0 into 0.0.
+  key += entities::sortable_hex(bits >> 63 != 0 ? ~bits : bits | std::uint64_t{1} << 63);
+}
+
+/// The byte 1 ends the text, so a text sorts before its extensions. The byte 2 escapes 0, 1 and 2.
+void append_key_part(std::string& key, std::string_view text) {
+  for (const char c : text)
+    if (static_cast<unsigned char>(c) <= 2)
+      (key += '\2') += static_cast<char>('0' + c);
+    else
+      key += c;
+  key += '\1';
+}
+
+}  // namespace understudy::detail
+
+namespace understudy::entities {
+
+namespace {
+
+constexpr std::size_t page_rows_max = 10'000;
+/// The memory that the handler holds for each row that it opens, beside the key and the value.
+constexpr std::size_t open_row_bytes = 320;
+
+void check_row_key(const std::string& table, std::string_view key) {
+  if (key.empty() || key.size() > detail::entity_key_bytes_max)
+    throw rejected{fmt::format("the key of a row of {} has {} bytes, but must have 1 to {}", table,
+                               key.size(), detail::entity_key_bytes_max)};
+}
+
+/// Returns a key that is greater than every valid key.
+std::string end_of_keys() {
+  return std::string(detail::entity_key_bytes_max + 1, '\xff');
+}
+
+}  // namespace
+
+staged_table::staged_table(outbox& records, std::string_view owner, detail::staged_state& state,
+                           std::string name, std::uint64_t id, std::uint64_t size)
+    : records_(records),
+      owner_(owner),
+      state_(state),
+      name_(std::move(name)),
+      size_(size),
+      generations_{{.id = id, .is_stored = id != 0}} {}
+
+// -- Reading
+
+std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key) {
+  check_row_key(name_, key);
+  const auto& changes = generations_.back().changes;
+  const auto changed = changes.find(key);
+  if (changed == changes.end()) return load(key);
+  if (changed->second == nullptr) return std::nullopt;
+  return changed->second->getRoot<capnp::AnyPointer>().asReader();
+}
+
+/// The charge also bounds the time of a handler that loops over a large table.
+std::optional<capnp::AnyPointer::Reader> staged_table::load(std::string_view key) {
+  if (!generations_.back().is_stored) return std::nullopt;
+  auto bytes = records_.get(section::row, sortable_hex(id()).append(key));
+  charge_.add(open_row_bytes + key.size() + (bytes ? bytes->size() : 0));
+  if (!bytes) return std::nullopt;
+  return *loaded_.emplace_back(std::move(bytes));
+}
+
+std::string staged_table::cursor_tag() const {
+  return sortable_hex(key_hash(std::string{owner_} + name_)).substr(8);
+}
+
+std::string staged_table::cursor_at(std::string_view key) const {
+  check_row_key(name_, key);
+  return cursor_tag() + kj::encodeHex(data_of(key)).cStr();
+}
+
+detail::raw_page staged_table::read_from(std::string_view cursor, bool is_reverse,
+                                         std::size_t limit) {
+  key_range keys{"", end_of_keys(), is_reverse};
+  if (!cursor.empty()) {
+    const auto tag = cursor_tag();
+    const auto digits = cursor.substr(std::min(cursor.size(), tag.size()));
+    const auto key = kj::decodeHex({digits.data(), digits.size()});
+    if (!cursor.starts_with(tag) || key.hadErrors || key.size() > detail::entity_key_bytes_max)
+      throw rejected{"the cursor does not belong to the table " + name_ +
+                     " of this entity; start with an empty cursor"};
+    const std::string position{key.begin(), key.end()};
+    (is_reverse ? keys.to : keys.from) = is_reverse ? position : position + '\0';
+  }
+  auto page = read(std::move(keys), limit);
+  if (page.rows.empty()) page.cursor = cursor;
+  return page;
+}
+
+detail::raw_page staged_table::read_between(std::string_view from, std::string_view to,
+                                            std::size_t limit) {
+  return read({std::string{from}, std::string{to}}, limit);
+}
+
+detail::raw_page staged_table::read(key_range keys, std::size_t limit) {
+  if (limit == 0 || limit > page_rows_max)
+    throw rejected{fmt::format("a range read of {} needs a limit of 1 to {} rows, but has {}",
+                               name_, page_rows_max, limit)};
+  detail::raw_page page;
+  std::size_t bytes = 0;
+  for (auto& key : first_keys(keys, limit + 1)) {
+    page.has_more =
+        page.rows.size() == limit || bytes >= records_.environment().limits().handler_bytes / 4;
+    if (page.has_more) break;
+    const auto row = find(key).value();
+    bytes += row.targetSize().wordCount * sizeof(capnp::word);
+    page.rows.emplace_back(std::move(key), row);
+  }
+  if (!page.rows.empty()) page.cursor = cursor_at(page.rows.back().first);
+  return page;
+}
+
+std::vector<std::string> staged_table::first_keys(const key_range& keys, std::size_t count) {
+  const auto& current = generations_.back();
+  const auto prefix = sortable_hex(current.id);
+  return keys_through_overlay(
+      current.changes, keys, count, [&](const key_range& rest, std::size_t chunk) {
+        if (!current.is_stored) return std::vector<std::string>{};
+        auto names = records_.names(section::row,
+                                    {prefix + rest.from, prefix + rest.to, rest.is_reverse}, chunk);
+        for (auto& name : names) {
+          charge_.add(name.size());
+          name.erase(0, prefix.size());
+        }
+        return names;
+      });
+}
+
+// -- Writing
+
+void staged_table::assign_id() {
+  if (id() == 0)
+    generations_.back().id =
+        mutant(bug::table_id_reused) ? key_hash(cursor_tag()) : records_.next_serial();
+}
+
+capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
+  constexpr unsigned first_segment_words = 32;
+  auto& changes = generations_.back().changes;
+  if (const auto changed = changes.find(key); changed != changes.end() && changed->second)
+    return changed->second->getRoot<capnp::AnyPointer>();
+  const auto old = find(key);
+  charge_.add(open_row_bytes + key.size());
+  auto& builder = builders_.emplace_back(first_segment_words);
+  if (old) builder.getRoot<capnp::AnyPointer>().set(*old);
+  if (!state_.exists()) state_.replace().initAsAnyStruct(0, 0);
+  assign_id();
+  changes[std::string{key}] = &builder;
+  size_ += old ? 0u : 1u;
+  return builder.getRoot<capnp::AnyPointer>();
+}
+
+void staged_table::erase(std::string_view key) {
+  if (!find(key)) return;
+  generations_.back().changes[std::string{key}] = nullptr;
+  --size_;
+}
+
+void staged_table::clear() {
+  if (id() != 0) generations_.emplace_back();
+  size_ = 0;
+}
+
+std::uint64_t staged_table::pin_for_fan_out() {
+  generations_.back().is_pinned = true;
+  assign_id();
+  return id();
+}
+
+std::size_t staged_table::check_changes() const {
+  const auto row_bytes_max = records_.environment().limits().message_bytes;
+  std::size_t total = 0;
+  for (const auto& each : generations_)
+    for (const auto& [key, row] : each.changes) {
+      const auto bytes = row == nullptr ? 0 : size_in_bytes(*row);
+      if (bytes > row_bytes_max)
+        throw rejected{fmt::format("the row {} of {} has {} bytes; the maximum is {}",
+                                   quote_key(key), name_, bytes, row_bytes_max)};
+      total += 2 * request_budget::change_overhead_bytes + key.size() + bytes;
+    }
+  return total;
+}
+
+void staged_table::commit() {
+  for (const auto& each : generations_) {
+    const bool is_retired = &each != &generations_.back();
+    if (!is_retired || each.is_pinned) {
+      for (const auto& [key, row] : each.changes)
+        if (row != nullptr)
+          records_.put(section::row, sortable_hex(each.id) + key, to_bytes(*row));
+        else
+          records_.erase(section::row, sortable_hex(each.id) + key);
+    }
+    if (is_retired && (each.is_stored || each.is_pinned)) start_sweep(records_, each.id);
+  }
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,81 @@
+#pragma once
+/// One table of an entity during one run of a handler: an overlay of the handler's changes on the
+/// stored rows. Nothing is written before commit(), so a handler that throws changes nothing.
+///
+/// Each row is a hidden record under the table's id. Clearing a table only retires the id, and a
+/// job sweeps the old rows later (jobs.hpp). Rows that the handler adds afterwards get a new id, so
+/// the sweep cannot erase them.
+///
+/// A cursor is a tag that names the entity and the table, followed by the row's key in hexadecimal.
+/// The cursor does not contain the id, and so outlives a clear().
+
+#include "runtime/entity/outbox.hpp"
+#include "runtime/entity/table_access.hpp"
+
+#include <list>
+#include <map>
+#include <memory>
+
+namespace understudy::entities {
+
+class staged_table final : public detail::table_access {
+ public:
+  /// `owner` is the entity's owner_name(). `id` is 0 for a table without stored rows. Writing a row
+  /// creates `state`.
+  staged_table(outbox& records, std::string_view owner, detail::staged_state& state,
+               std::string name, std::uint64_t id, std::uint64_t size);
+
+  std::uint64_t size() const override { return size_; }
+  std::optional<capnp::AnyPointer::Reader> find(std::string_view key) override;
+  detail::raw_page read_from(std::string_view cursor, bool is_reverse, std::size_t limit) override;
+  detail::raw_page read_between(std::string_view from, std::string_view to,
+                                std::size_t limit) override;
+  std::string cursor_at(std::string_view key) const override;
+  capnp::AnyPointer::Builder edit(std::string_view key) override;
+  std::string next_key() override { return sortable_hex(records_.next_serial()); }
+  void erase(std::string_view key) override;
+  void clear() override;
+  std::uint64_t pin_for_fan_out() override;
+
+  const std::string& name() const { return name_; }
+  /// Returns the id of the current rows, or 0 if there are none.
+  std::uint64_t id() const { return generations_.back().id; }
+  bool has_changes() const {
+    return generations_.size() > 1 || !generations_.back().changes.empty();
+  }
+  /// Returns true if the handler has written a row.
+  bool has_edits() const { return !builders_.empty(); }
+  /// Returns the size of the changes. Throws `rejected` if a row is too large.
+  std::size_t check_changes() const;
+  /// Writes the changes. Call after the fan-outs have been queued.
+  void commit();
+
+ private:
+  /// The rows under one id.
+  struct generation {
+    std::uint64_t id = 0;
+    bool is_stored = false;  ///< True if the partition may have rows under the id.
+    bool is_pinned = false;  ///< True if a fan-out of this handler needs the rows.
+    /// The written rows by key. Null stands for an erased row.
+    std::map<std::string, counted_message_builder*, std::less<>> changes = {};
+  };
+
+  std::optional<capnp::AnyPointer::Reader> load(std::string_view key);
+  detail::raw_page read(key_range keys, std::size_t limit);
+  std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
+  std::string cursor_tag() const;
+  void assign_id();
+
+  outbox& records_;
+  std::string_view owner_;
+  detail::staged_state& state_;
+  std::string name_;
+  std::uint64_t size_;
+  std::vector<generation> generations_;  ///< The last is the current one.
+  // All Readers and Builders stay valid until the handler returns.
+  std::list<stored_record<capnp::AnyPointer>> loaded_;
+  std::list<counted_message_builder> builders_;
+  memory_charge charge_;
+};
+
+}  // namespace understudy::entities

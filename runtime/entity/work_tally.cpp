@@ -1,0 +1,62 @@
+#include "runtime/entity/work_tally.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace understudy::entities {
+
+const char* name_of(work_kind kind) {
+  return std::array{"message", "answer", "timer", "effect", "request"}[static_cast<unsigned>(kind)];
+}
+
+work_kind kind_of(message::StoredMessage::Reader work) {
+  return work.hasRequest()            ? work_kind::request
+         : !work.getAnswer().isNone() ? work_kind::answer
+         : work.hasEffectId()         ? work_kind::effect
+         : work.getNumber() == 0      ? work_kind::timer
+                                      : work_kind::message;
+}
+
+work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
+  return {kind, work.getReceiver().getService(), work.getReceiver().getName(), work.getType()};
+}
+
+void work_tally::put(unsigned section, std::string_view name, message::StoredMessage::Reader work,
+                     std::size_t bytes) {
+  erase(section, name);
+  const item added{types_.try_emplace(work_type::of(kind_of(work), work)).first,
+                   work.getCreatedMillis() / 1000, bytes};
+  auto& total = added.type->second;
+  ++total.count;
+  total.bytes += bytes;
+  ++total.by_second[added.second];
+  items_.emplace(hash_(name) + section, added);
+}
+
+void work_tally::erase(unsigned section, std::string_view name) {
+  const auto found = items_.find(hash_(name) + section);
+  if (found == items_.end()) return;
+  const auto [type, second, bytes] = found->second;
+  items_.erase(found);
+  auto& total = type->second;
+  total.bytes -= bytes;
+  if (--total.by_second[second] == 0) total.by_second.erase(second);
+  if (--total.count == 0) types_.erase(type);
+}
+
+void work_tally::add_to(std::map<work_type, work_total>& sums) const {
+  for (const auto& [type, total] : types_) {
+    auto& sum = sums[type];
+    sum.count += total.count;
+    sum.bytes += total.bytes;
+    sum.oldest_ms = std::min(sum.oldest_ms, total.by_second.begin()->first * 1000);
+  }
+}
+
+std::uint64_t work_tally::count(work_kind kind) const {
+  std::uint64_t sum = 0;
+  for (const auto& [type, total] : types_) sum += type.kind == kind ? total.count : 0;
+  return sum;
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,82 @@
+#pragma once
+/// The HTTP client with which an effect calls an outside service.
+///
+/// @code
+///   const auto response = http().post("https://pay.example.com/charges", json);
+///   if (!response.ok()) throw understudy::rejected{response.body};
+/// @endcode
+///
+/// A failure that a later attempt may not meet throws std::runtime_error, so that the effect is
+/// retried. In a simulated cluster, `cluster_options::answer_http` replaces the network.
+
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <stop_token>
+#include <string>
+
+namespace understudy {
+
+class http_transport;
+
+namespace http {
+
+/// A request to an outside service.
+struct request {
+  /// The method, such as "PUT".
+  std::string method = "GET";
+  /// An absolute URL that starts with `http://` or `https://`.
+  std::string url = {};
+  /// The body. Must be empty for GET and HEAD.
+  std::string body = {};
+  /// The Content-Type of a body that is not empty.
+  std::string content_type = "application/json";
+  /// Further headers by name. An `Idempotency-Key` replaces the default key. An effect that sends
+  /// several writes to one service must give each write its own key.
+  std::map<std::string, std::string> headers = {};
+  /// Limits the whole request, from the name lookup to the last byte of the response.
+  std::chrono::milliseconds timeout = std::chrono::seconds{10};
+  /// The size of the largest response body that the client accepts.
+  std::size_t response_bytes_max = 8u << 20;
+};
+
+/// The response of an outside service.
+struct response {
+  /// The HTTP status code.
+  int status = 200;
+  /// The complete body.
+  std::string body = {};
+
+  /// Returns true if the status is between 200 and 299.
+  bool ok() const { return status >= 200 && status < 300; }
+};
+
+/// Sends blocking HTTP requests for one attempt of an effect. The client verifies TLS certificates
+/// against the system's roots, and follows no redirects.
+class client {
+ public:
+  /// @internal Creates a client that sends `idempotency_key` with each request, and that gives up
+  ///   once `stop` is requested. With a null `transport`, every request fails.
+  client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
+         std::stop_token stop);
+
+  /// Sends `outgoing` with the effect's id as `Idempotency-Key`, and waits for the response.
+  /// @returns any response whose status is not 408, 429 or 5xx.
+  /// @throws std::runtime_error for those statuses, a network error, a timeout, a response that is
+  ///   too large, and a stop request. The service may have executed the request nevertheless.
+  /// @throws rejected if the URL, the method, a header or the timeout is invalid. Nothing was sent.
+  response send(request outgoing) const;
+  /// Like send(), for a GET of `url`.
+  response get(std::string url) const;
+  /// Like send(), for a POST of the JSON text `body` to `url`.
+  response post(std::string url, std::string body) const;
+
+ private:
+  std::shared_ptr<http_transport> transport_;
+  std::string idempotency_key_;
+  std::stop_token stop_;
+};
+
+}  // namespace http
+}  // namespace understudy

@@ -1,0 +1,44 @@
+#include "runtime/service/key_scan.hpp"
+
+#include "runtime/storage/state/state.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+key_page scan_keys(record_view& records, std::string_view prefix, const key_position& after,
+                   std::size_t count_max) {
+  if (after.slot >= slots_per_partition) return {};
+  std::vector<std::pair<std::uint32_t, std::string>> found;
+  slot_bookmark bookmark{after.slot, after.key};
+  scan_budget budget{2 * scan_budget::default_steps, bookmark};
+  const auto next = records.scan(after.slot, budget, [&](std::string_view key, std::string_view) {
+    if (!key.starts_with(prefix)) return;
+    if (const auto slot = state::slot_of(key); slot > after.slot || key > after.key)
+      found.emplace_back(slot, key);
+  });
+  // A slot in which the scan has stopped is read again, unless that slot alone exceeds the budget.
+  key_page page;
+  if (next != 0 || bookmark.is_inside(0))
+    page.next = key_position{next, next == after.slot ? bookmark.key : std::string{}};
+  if (page.next)
+    std::erase_if(found, [&](const auto& each) { return each > std::pair{next, page.next->key}; });
+  // A cursor must not reveal a key outside the prefix, which the client may not be allowed to see.
+  if (page.next && !page.next->key.empty() && !page.next->key.starts_with(prefix)) {
+    if (page.next->key > prefix) {
+      page.next = key_position{next + 1, {}};
+    } else {
+      page.next->key = prefix;
+      if (state::slot_of(prefix) == next && records.get(prefix)) found.emplace_back(next, prefix);
+    }
+  }
+  std::ranges::sort(found);
+  if (found.size() > count_max && count_max > 0) {
+    found.resize(count_max);
+    page.next = key_position{found.back().first, found.back().second};
+  }
+  for (auto& each : found) page.keys.push_back(std::move(each.second));
+  return page;
+}
+
+}  // namespace understudy

@@ -1,0 +1,73 @@
+// A program with two services: the entities of flows.hpp, for orders_test.py and the benchmarks,
+// and the next version of apps/orders, which has one more step. UNDERSTUDY_TEST_SERVICE selects
+// one.
+#include "apps/orders/orders.hpp"
+#include "tests/actors/entity/flows.hpp"
+
+#include <condition_variable>
+#include <cstdlib>
+#include <mutex>
+
+namespace {
+
+namespace us = understudy;
+
+/// Prints when it starts, and when it is asked to stop.
+struct patient : us::effect {
+  using messages = us::list<flows::Work>;
+
+  void on(flows::Work::Reader) {
+    std::mutex mutex;
+    std::unique_lock lock{mutex};
+    std::puts("the attempt has started");
+    std::fflush(stdout);
+    std::condition_variable_any{}.wait(lock, stop_token(), [] { return false; });
+    std::puts("the attempt was asked to stop");
+    std::fflush(stdout);
+  }
+};
+
+struct impatient : us::entity<flows::Notes> {
+  using requests = us::list<flows::Start, flows::Stop>;
+
+  void on(flows::Start::Reader) { send<flows::Work>(us::ref<patient>{}); }
+  void on(flows::Stop::Reader) { cancel<flows::Work>(); }
+};
+
+/// Answers each Item with as many Items as its value says: 1 is an endless chain, and 2 runs away.
+struct breeder : us::entity<flows::Notes> {
+  using requests = us::list<flows::Item>;
+
+  void on(flows::Item::Reader item) {
+    for (unsigned i = 0; i < item.getValue(); ++i) {
+      auto child = send<flows::Item>(us::ref<breeder>{std::to_string(i)});
+      child.setValue(item.getValue());
+      child.initPadding(600);
+    }
+  }
+};
+
+/// Inserts the step "screen" before the approval. The step and its undo log a line.
+us::service upgraded_orders() {
+  const auto logs = [](const char* text) {
+    return [text](us::detail::invocation& run) { run.actions->log(text); };
+  };
+  auto service = order_shop::orders();
+  auto& steps = us::detail::service_access::receivers(service).front().steps;
+  steps.insert(steps.begin() + 1, {"screen", logs("screened"), logs("screening undone")});
+  return service;
+}
+
+us::service selected_service() {
+  const auto* name = std::getenv("UNDERSTUDY_TEST_SERVICE");
+  if (name != nullptr && name == std::string_view{"orders"}) return upgraded_orders();
+  auto service = flows::flows_service().add<impatient>("impatient").add<patient>("patient");
+  if (std::getenv("UNDERSTUDY_TEST_NO_BREEDER") == nullptr) service.add<breeder>("breeder");
+  return service;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  return us::main(argc, argv, selected_service);
+}

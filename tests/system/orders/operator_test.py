@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""Finds and repairs stuck and runaway work on three real nodes, with only the commands `entities`, `pending` and `status`.
+
+Usage: operator_test.py FLOWS_PROGRAM
+"""
+
+import json
+import os
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+from orders_test import Cluster, call, check, restart, wait_for
+
+SETTINGS = 'profile = "lan"\n[service.flows]\nreplication = "leader-follower"\npartitions = 3\n'
+
+
+def start_command(cluster, *words):
+    return subprocess.Popen([cluster.program, *words, "--config", "cluster.toml"], cwd=cluster.directory, text=True,
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+
+def command(cluster, *words):
+    return start_command(cluster, *words).communicate()[0]
+
+
+def shows(cluster, words, *texts):
+    """Repeats a command until its output has all `texts`."""
+    outputs = [""]
+
+    def has_texts():
+        outputs[0] = command(cluster, *words.split())
+        return all(text in outputs[0] for text in texts)
+
+    try:
+        wait_for(f"`{words}` to show {texts}", has_texts, interval_s=0.2)
+    except TimeoutError:
+        print(outputs[0])
+        raise
+
+
+def test_listing_and_broadcast(cluster):
+    call(cluster, "flows/shelf/s/Fill", {"count": 1500})
+    call(cluster, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut"}]})
+    keys = sorted(f"r{number}" for number in range(1500))
+    wait_for("all keys, once each", lambda: sorted(command(cluster, "entities", "list", "follower").split()) == keys)
+    check(len(command(cluster, "entities", "list", "follower", "--prefix", "r149").split()), 11, "the keys with a prefix")
+    shows(cluster, "entities inspect shelf s", "table items: 1500 rows", 'r0: {"value":0')
+    shows(cluster, "entities list nothing", "there is no entity type or effect nothing")
+
+    # A follower adds 1 for the expected Item, and 1000 for a repeated one.
+    sending = start_command(cluster, "entities", "send", "follower", "Item", '{"value":1}', "--all", "--rate", "400", "--id", "one")
+    shows(cluster, "pending", "broadcast one: Item to follower")
+    for node in "ab":
+        restart(cluster, node)
+    check("delivered to 1500 entities" in (output := sending.communicate()[0]), True, output)
+    check({call(cluster, f"flows/follower/{key}")[1]["value"] for key in keys[::3]}, {2}, "the values after the broadcast")
+    shows(cluster, "entities send follower Reset --all --id one", "has another message")
+    shows(cluster, "entities send follower Reset", "pass --all")
+
+
+def test_failing_effect(cluster):
+    call(cluster, "flows/starter/stuck/Start", {"name": "first"})
+    shows(cluster, "entities list starter --stuck 1s", "stuck")
+    shows(cluster, "entities inspect starter stuck", "outside", "named first", "failed attempts; attempt ")
+    shows(cluster, "status", "starter[stuck]")
+    shows(cluster, "pending park outside Work --key stuck", "parked until")
+    shows(cluster, "entities inspect starter stuck", "first abandoned: an operator has parked this work", "pending work: 0")
+    shows(cluster, "status", "pending unpark outside Work --key stuck")
+    shows(cluster, "pending unpark outside Work --key stuck", "unparked")
+    shows(cluster, "pending unpark outside Work --key stuck", "there is no such rule")
+
+
+def test_runaway_chain(cluster):
+    call(cluster, "flows/breeder/b/Item", {"value": 2}, "runaway")
+    backlog = lambda: sum(each["count"] for each in json.loads(command(cluster, "pending", "--json"))["types"])
+    wait_for("a backlog", lambda: backlog() > 5000)
+    shows(cluster, "status", "breeder", "Item")
+    shows(cluster, "pending park breeder Item --discard", "parked until")
+    wait_for("the backlog to disappear", lambda: backlog() == 0)
+    shows(cluster, "pending unpark breeder Item", "unparked")
+
+
+def test_removed_type(cluster):
+    call(cluster, "flows/breeder/b/Item", {"value": 1}, "endless")
+    cluster.kill_all()
+    os.environ["UNDERSTUDY_TEST_NO_BREEDER"] = "1"
+    cluster.start("abc")
+    shows(cluster, "status", "no running node has a handler for the pending work breeder @0x")
+    call(cluster, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut", "value": 2}]}, "behind the unknown message")
+    shows(cluster, "pending park breeder", "parked until")
+    shows(cluster, "pending", "no work is pending")
+    shows(cluster, "dead-letters", "breeder[0]")
+    wait_for("the other messages", lambda: call(cluster, "flows/follower/r999")[1]["value"] == 3)
+
+
+if __name__ == "__main__":
+    with Cluster(sys.argv[1], SETTINGS) as running:
+        running.start("abc")
+        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_removed_type):
+            test(running)

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""Tests flows and tables with three real nodes.
+
+- Kills nodes during 200 orders, upgrades the program by one inserted step while orders wait, and checks money and stock.
+- Carries a table, a fan-out and an open request through a backup, and a restore into RocksDB.
+- Asks a running effect to stop.
+
+Usage: orders_test.py ORDERS_PROGRAM FLOWS_PROGRAM
+"""
+
+import collections
+import concurrent.futures
+import itertools
+import os
+import pathlib
+import re
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import Cluster, wait_for
+
+STOCK = 180
+turns = itertools.cycle("abc")
+
+
+def check(actual, expected, what):
+    if actual != expected:
+        raise AssertionError(f"{what}: expected {expected!r}, got {actual!r}")
+
+
+def call(cluster, path, body=None, key=None, wait_s=2):
+    """Repeats a request at changing nodes until its outcome is known. Returns the status and the JSON."""
+    headers = {"Prefer": f"wait={wait_s}"} | ({} if body is None else {"Idempotency-Key": key or path})
+
+    def attempt():
+        status, reply = cluster.request(next(turns), "GET" if body is None else "POST", "/api/v1/services/" + path, body, headers)
+        return status is not None and status < 500 and (status, reply)
+
+    return wait_for(f"the outcome of {path}", attempt)
+
+
+def total_of(number):
+    """Half of the orders need an approval, and the bank declines one in twenty."""
+    return 200_000 if number % 20 == 1 else 2000 + number if number % 2 else 10 + number
+
+
+def restart(cluster, node):
+    cluster.kill(node)
+    cluster.start(node)
+    cluster.wait_until_ready()
+
+
+def test_orders(old_program, new_program):
+    os.environ["UNDERSTUDY_TEST_SERVICE"] = "orders"
+    with Cluster(old_program, 'profile = "lan"\n[service.orders]\nreplication = "leader-follower"\npartitions = 4') as cluster, \
+            concurrent.futures.ThreadPoolExecutor(8) as pool:
+        def place(number):
+            return call(cluster, f"orders/order/o{number}/Place", {"sku": "tea", "count": 1, "total": total_of(number)}, wait_s=0)
+
+        def decide(number):
+            """Returns once the order has ended, or has taken the decision."""
+            body = {"approve": number % 4 == 1}
+            wait_for("a decision", lambda: place(number)[0] == 200 or call(cluster, f"orders/order/o{number}/Decide", body)[0] == 200)
+
+        cluster.start("abc")
+        check(call(cluster, "orders/product/tea/Restock", {"count": STOCK})[0], 200, "the status of Restock")
+        for first, node in zip(range(0, 150, 50), "abc"):
+            placing = [pool.submit(place, number) for number in range(first, first + 50)]
+            placing[10].result()
+            restart(cluster, node)
+            for each in placing:
+                each.result()
+        wait_for("the small orders", lambda: all(place(number)[0] == 200 for number in range(0, 150, 2)))
+        wait_for("the reservations", lambda: call(cluster, "orders/product/tea")[1]["stock"] == STOCK - 150)
+        wait_for("the answers", lambda: all(cluster.request(node, "GET", "/api/v1/status")[1]["outboxes"][0]["messages"] == 0 for node in "abc"))
+        check({place(number)[0] for number in range(1, 150, 2)}, {202}, "the status of the orders that wait")
+
+        cluster.program = pathlib.Path(new_program).resolve()
+        for node in "abc":
+            restart(cluster, node)
+        list(pool.map(place, range(150, 200)))
+        deciding = [pool.submit(decide, number) for number in range(1, 200, 2)]
+        deciding[30].result()
+        restart(cluster, "a")
+        for each in deciding:
+            each.result()
+        outcomes = {number: wait_for("an outcome", lambda: (last := place(number))[0] == 200 and last[1])["outcome"] for number in range(200)}
+
+        output = "".join(map(cluster.output, "abc"))
+        actions = collections.defaultdict(list)  # An effect may repeat, but only under the same id.
+        for _, action, number in set(re.findall(r"(orders-\S+): (charge \d+|refund|ship) for o(\d+)\n", output)):
+            actions[int(number)].append(action)
+        for number, outcome in outcomes.items():
+            should_ship = total_of(number) < 100_000 and number % 4 != 3
+            if number < 150 or outcome != "soldOut":
+                check(outcome, "shipped" if should_ship else "declined", f"the outcome of o{number}")
+            check(sorted(actions[number]), [f"charge {total_of(number)}", "ship"] if outcome == "shipped" else [], f"the money of o{number}")
+        counts = collections.Counter(outcomes.values())
+        check(call(cluster, "orders/product/tea")[1]["stock"], STOCK - counts["shipped"], "the stock")
+        screened = [int(number) for number in re.findall(r"entity_log.*\bo(\d+)\b.*screen", output)]
+        check(bool(screened) and min(screened) >= 150, True, f"only new orders run or undo the inserted step: {sorted(screened)}")
+        print(dict(counts))
+
+
+def test_restore(program):
+    os.environ["UNDERSTUDY_TEST_SERVICE"] = "flows"
+    settings = 'profile = "lan"\n[service.flows]\nreplication = "leader-follower"\npartitions = 2\n'
+    with Cluster(program, settings) as old, Cluster(program, settings + 'state = "rocksdb"') as new:
+        old.start("abc")
+        call(old, "flows/shelf/s/Fill", {"from": 0, "count": 1200})
+        status, accepted = call(old, "flows/desk/d/Ask", {}, wait_s=0)
+        check(status, 202, "the status of an open request")
+        call(old, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut"}]})
+        old.wait_until_ready()
+        old.run("backup", "--config", "cluster.toml", "--to", "backup", check=True)
+        old.kill_all()
+
+        new.start("abc")
+        new.wait_until_ready()
+        new.run("restore", "--config", "cluster.toml", "--from", old.directory / "backup", check=True)
+        for node in "abc":
+            restart(new, node)
+        reads = [{"kind": "erase", "key": "r1"}, {"kind": "after", "key": "r0", "value": 2}, {"kind": "before", "value": 1}]
+        wait_for("the fan-out", lambda: call(new, "flows/follower/r999")[0] == 200)
+        check(call(new, "flows/shelf/s/Change", {"operations": reads}, "reads")[1],
+              {"keys": ["r10=10", "r100=100", "...", "r999=999", "..."], "size": 1199}, "the restored table")
+        for row in range(0, 1200, 37):
+            check(wait_for("a follower", lambda: call(new, f"flows/follower/r{row}")[1].get("value")), 1, f"the follower r{row}")
+        call(new, "flows/desk/d/Release", {"text": "restored"})
+        check(call(new, f"flows/desk/d/Ask?id={accepted['id']}")[1]["text"], "restored", "the late reply")
+        check(call(new, "flows/desk/d/Ask", {})[1]["text"], "restored", "the reply to a retry")
+
+        has_printed = lambda text: lambda: text in "".join(map(new.output, "abc"))
+        call(new, "flows/impatient/i/Start", {})
+        wait_for("the attempt", has_printed("the attempt has started"))
+        call(new, "flows/impatient/i/Stop", {})
+        wait_for("the stop request", has_printed("the attempt was asked to stop"))
+
+
+if __name__ == "__main__":
+    test_orders(*sys.argv[1:3])
+    test_restore(sys.argv[2])

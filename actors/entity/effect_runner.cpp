@@ -216,7 +216,7 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
   if (!is_last && is_pending(id))
     client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
                                " failed and will be retried: " + ended->content.substr(0, 200),
-                           delay, {}, active_.at(id).sender);
+                           delay, {}, active_.at(id).sender, [this, id] { return is_pending(id); });
   client_.submit(
       id.first,
       [&](auto request) {

@@ -61,7 +61,8 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
 }
 
 void outbox_client::report_blocked(const std::string& reason, duration retry_delay,
-                                   const std::string& failed_request, const std::string& entity) {
+                                   const std::string& failed_request, const std::string& entity,
+                                   std::function<bool()> is_current) {
   constexpr std::size_t reasons_max = 16;
   const auto text = entity.empty() ? reason : reason + "; it holds up " + entity;
   if (!obstacles_.contains(reason)) {
@@ -72,7 +73,7 @@ void outbox_client::report_blocked(const std::string& reason, duration retry_del
   }
   obstacles_[reason] = {
       relay_.now() + retry_delay + relay_.node().timing.request_timeout + std::chrono::seconds{2},
-      failed_request, text};
+      failed_request, text, std::move(is_current)};
 }
 
 void outbox_client::forget_failures(const std::string& request) {
@@ -85,7 +86,10 @@ void outbox_client::report_stuck(const std::string& symptom) {
 }
 
 void outbox_client::expire_blocked() {
-  std::erase_if(obstacles_, [this](const auto& each) { return each.second.until <= relay_.now(); });
+  std::erase_if(obstacles_, [this](const auto& each) {
+    return each.second.until <= relay_.now() ||
+           (each.second.is_current && !each.second.is_current());
+  });
   owner_.index.set_blocked(obstacles_.empty() ? "" : obstacles_.begin()->second.text);
 }
 

@@ -35,8 +35,10 @@ class outbox_client {
   /// until no retry has repeated it for a while. The next retry is due after `retry_delay`. The
   /// reason ends at once if a request of the kind `failed_request` succeeds. `entity` names one
   /// entity that waits for this reason.
+  /// If `is_current` is set, the obstacle also ends once that function returns false.
   void report_blocked(const std::string& reason, duration retry_delay,
-                      const std::string& failed_request = {}, const std::string& entity = {});
+                      const std::string& failed_request = {}, const std::string& entity = {},
+                      std::function<bool()> is_current = {});
   /// Reports `symptom` like report_blocked(), unless another obstacle already names a cause.
   void report_stuck(const std::string& symptom);
   /// Forgets the obstacles that were not repeated. Call once per second.
@@ -47,6 +49,7 @@ class outbox_client {
     time_point until;
     std::string failed_request;  ///< The partition and the action of the request, or empty.
     std::string text;            ///< The reason with the waiting entity.
+    std::function<bool()> is_current;
   };
 
   void forget_failures(const std::string& request);

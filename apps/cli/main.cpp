@@ -335,7 +335,7 @@ void add_entities_commands(command_parser& parser, entities_options& options) {
   command->add_flag("--json", options.json, "list: print JSON, including the messages");
   command->footer(
       "RECEIVER is an entity type or an effect. Without it, list prints the totals and the rules.\n"
-      "Parked work becomes a dead letter, or a rejection if its sender awaits an answer.");
+      "Parked work becomes a dead letter, or a failed answer if its sender awaits one.");
 }
 
 void add_backup_commands(command_parser& parser, cli_options& cli) {

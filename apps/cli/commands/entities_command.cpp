@@ -60,8 +60,8 @@ void print_work(const json& items, std::int64_t now_ms) {
       details.push_back(due < now_ms ? "overdue by " + span_text(now_ms - due)
                                      : "due in " + span_text(due - now_ms));
     if (each["attempts"] != 0) details.push_back(field(each, "attempts") + " failed attempts");
-    for (const auto* name : {"failure", "waits_for"})
-      if (each.contains(name)) details.push_back(field(each, name));
+    if (each.contains("failure")) details.push_back("last error: " + field(each, "failure"));
+    if (each.contains("waits_for")) details.push_back(field(each, "waits_for"));
     rows.push_back({field(each, "kind"), field(each, "type"), field(each, "from"),
                     field(each, "to"), span_text(now_ms - each["created_ms"].get<std::int64_t>()),
                     field(each, "id"), fmt::format("{}", fmt::join(details, "; "))});
@@ -153,9 +153,13 @@ class entities_client {
     if (options_.discard) query.emplace("discard", "true");
     if (send("POST", path + "/" + options_.action, query).value("existed", true) == false)
       throw command_failure{"there is no such rule; `pending list` shows the rules"};
-    print_line("{}", options_.action == "park"
-                         ? "parked until `pending unpark`; a timer is parked when it is due"
-                         : "unparked; `dead-letters` lists the work that was parked");
+    print_line(
+        "{}",
+        options_.action == "park"
+            ? "parked until `pending unpark`: matching work ends now, or a timer when it is due; a "
+              "waiting sender gets an answer, and other work becomes a dead letter unless discarded"
+            : "unparked: new work runs again; `dead-letters` lists any parked work that can be "
+              "replayed");
   }
 
  private:

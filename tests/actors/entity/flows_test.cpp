@@ -366,6 +366,23 @@ TEST_F(LimitedEffect, KeepsItsAttemptCountAcrossAFailover) {
   EXPECT_THAT(cluster.state<starter>("k").getText().cStr(), HasSubstr("has failed 7 times"));
 }
 
+TEST(FailingEffect, LeavesTheStatusOnceItHasEnded) {
+  flows_cluster cluster;
+  const auto blocked = [&] {
+    return cluster.node(cluster.leader())
+        .context()
+        ->entity_host->find_service("flows")
+        ->index.status()
+        .blocked;
+  };
+  ASSERT_TRUE(cluster.client().call<Start>(us::ref<starter>{"s"}).wait().done());
+  cluster.advance(20s);
+  EXPECT_THAT(blocked(), testing::HasSubstr("starter[s]"));
+  ASSERT_TRUE(cluster.client().call<Stop>(us::ref<starter>{"s"}).wait().done());
+  cluster.advance(2s);
+  EXPECT_EQ(blocked(), "");
+}
+
 TEST_F(LimitedEffect, KnowsItsAttempt) {
   ASSERT_TRUE(cluster_.client()
                   .call<Start>(us::ref<starter>{"k"}, [](auto in) { in.setAttempts(3); })

@@ -10,45 +10,54 @@ endif()
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+set(CMAKE_EXPORT_COMPILE_COMMANDS ${PROJECT_IS_TOP_LEVEL})
+set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 
-if(NOT CMAKE_BUILD_TYPE)
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 
-option(UNDERSTUDY_TESTS "Build the tests" ON)
+option(UNDERSTUDY_NODE "Build the libraries of a node. With OFF, builds only understudy::client, which needs no CAF" ON)
+option(UNDERSTUDY_ROCKSDB "Support state = rocksdb (needs RocksDB)" ON)
+option(UNDERSTUDY_DNS "Build the DNS server of <understudy/dns.hpp> (needs ldns)" ON)
+option(UNDERSTUDY_VIRTUAL_ADDRESSES "Support virtual IP addresses (needs libnl)" ON)
+option(UNDERSTUDY_CHARTS "Draw the charts of the dashboard (needs Chart.js)" ON)
+set(UNDERSTUDY_FIRST_TYPE_ID "" CACHE STRING "With CAF 1.x, the first of Understudy's three CAF type ids (default: 4000)")
+option(UNDERSTUDY_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 option(UNDERSTUDY_WERROR "Treat compiler warnings as errors" OFF)
 option(UNDERSTUDY_BENCHMARKS "Build the benchmarks" OFF)
 option(UNDERSTUDY_FUZZERS "Build the libFuzzer targets (needs clang)" OFF)
 option(UNDERSTUDY_MUTANTS "Compile the deliberate bugs of runtime/mutants.hpp for mutation testing" OFF)
 set(UNDERSTUDY_SANITIZE "" CACHE STRING "Sanitizers for every target: 'address,undefined' or 'thread'")
 
+if((UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS) AND NOT (PROJECT_IS_TOP_LEVEL AND UNDERSTUDY_NODE AND UNDERSTUDY_ROCKSDB AND
+                                                        UNDERSTUDY_DNS AND UNDERSTUDY_VIRTUAL_ADDRESSES AND UNDERSTUDY_CHARTS))
+  message(FATAL_ERROR "The tests need the top-level project with all optional parts; set UNDERSTUDY_TESTS=OFF")
+endif()
+
+include(UnderstudyDependencies)
 include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
 include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.
 include(UnderstudyEmbed)    # understudy_embed(), which compiles other files into a program.
-set(UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # The import path for "/understudy/merge.capnp".
+set_property(GLOBAL PROPERTY UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # For "/understudy/merge.capnp".
 
 if(UNDERSTUDY_MUTANTS)
   add_compile_definitions(UNDERSTUDY_MUTANTS)
 endif()
 
-find_package(Threads REQUIRED)
-find_package(CAF 0.17 REQUIRED)
-find_package(CapnProto REQUIRED)
-find_package(fmt REQUIRED)
-find_package(OpenSSL 3 REQUIRED)
-find_package(prometheus-cpp REQUIRED)
-find_library(LDNS_LIBRARY ldns REQUIRED)
-find_package(tomlplusplus REQUIRED)
-
 add_subdirectory(messages)
 add_subdirectory(runtime)
-add_subdirectory(actors)
-add_subdirectory(apps)
-include(UnderstudyPackage)  # Installation, and support for find_package(understudy).
-include(UnderstudyDebian)   # The Debian packages.
+if(UNDERSTUDY_NODE)
+  add_subdirectory(actors)
+  add_subdirectory(apps)
+endif()
+if(PROJECT_IS_TOP_LEVEL)
+  include(UnderstudyPackage)  # Installation, and support for find_package(understudy).
+endif()
+if(TARGET guard AND TARGET balance AND PROJECT_IS_TOP_LEVEL)
+  include(UnderstudyDebian)   # The Debian packages.
+endif()
 if(UNDERSTUDY_TESTS OR UNDERSTUDY_BENCHMARKS)
   enable_testing()
   add_subdirectory(tests)

@@ -8,16 +8,16 @@ CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
 # With ON, `make build` and `make test` treat warnings as errors.
 WERROR ?= ON
-PROGRAMS = kv auction orders chat counter tags throttle guard balance lab
+PROGRAMS = kv auction orders chat counter embedded tags throttle guard balance lab
 
 # Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
 # adds the dependencies of the tests and the development tools.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
-  libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libjs-chart.js redis-tools
+  libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
   curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format lld doxygen \
-  python3 chromium chromium-driver nginx-light strace
+  python3 python3-jsonschema chromium chromium-driver nginx-light strace
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 

@@ -8,6 +8,9 @@ endfunction()
 # The patterns, and the parts that they share. This code reaches the outside only through ports.
 sources_in(actor_sources active_passive client dns entity health leader_follower leader_leader leaderless multi_writer
            replica router singleton stateless)
+if(NOT UNDERSTUDY_DNS)
+  list(FILTER actor_sources EXCLUDE REGEX "/actors/dns/")
+endif()
 understudy_library(actors SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
 
 # The assembly of a node, and the subsystems that every node runs beside its services.
@@ -16,18 +19,31 @@ understudy_schemas(TARGET us_node_schemas
                          status/dashboard/node_report.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 sources_in(node_sources backup cluster http node partitions status)
+if(NOT UNDERSTUDY_DNS)
+  list(FILTER node_sources EXCLUDE REGEX "/actors/node/zone_server")
+endif()
 understudy_library(node SOURCES ${node_sources}
-                   LINK understudy::actors understudy::json understudy::live understudy::rocks us_node_schemas
-                   LINK_PRIVATE fmt::fmt)
+                   LINK understudy::actors understudy::live us_node_schemas)
+if(UNDERSTUDY_ROCKSDB)
+  target_link_libraries(us_node PUBLIC understudy::rocks)
+endif()
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_VERSION="${PROJECT_VERSION}"
                            UNDERSTUDY_VERSION_MAJOR=${PROJECT_VERSION_MAJOR}
                            UNDERSTUDY_VERSION_MINOR=${PROJECT_VERSION_MINOR}
                            UNDERSTUDY_VERSION_PATCH=${PROJECT_VERSION_PATCH})
 
 # The dashboard's page is served from the program, with the system's copy of Chart.js (version 3 or 4).
-find_file(UNDERSTUDY_CHART_JS NAMES chart.umd.min.js chart.umd.js chart.min.js
-          PATH_SUFFIXES share/javascript/chart.js share/nodejs/chart.js/dist PATHS /usr /usr/local
-          DOC "The browser bundle of Chart.js (Debian: libjs-chart.js)" REQUIRED)
+if(UNDERSTUDY_CHARTS)
+  find_file(UNDERSTUDY_CHART_JS NAMES chart.umd.min.js chart.umd.js chart.min.js
+            PATH_SUFFIXES share/javascript/chart.js share/nodejs/chart.js/dist PATHS /usr /usr/local
+            DOC "The browser bundle of Chart.js (Debian: libjs-chart.js)")
+  if(NOT UNDERSTUDY_CHART_JS)
+    message(FATAL_ERROR "Chart.js is missing; set UNDERSTUDY_CHART_JS to its bundle, or build with UNDERSTUDY_CHARTS=OFF")
+  endif()
+else()
+  set(UNDERSTUDY_CHART_JS ${CMAKE_CURRENT_BINARY_DIR}/no_charts.js)
+  file(CONFIGURE OUTPUT ${UNDERSTUDY_CHART_JS} CONTENT "// Built with UNDERSTUDY_CHARTS=OFF.\n")
+endif()
 file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS status/dashboard/web/*)
 understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")

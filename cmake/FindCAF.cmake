@@ -1,23 +1,18 @@
-# Finds the C++ Actor Framework 0.17. Debian ships no CMake package for CAF.
-# Defines CAF::core and CAF::io, CAF_VERSION and CAF_FOUND.
-find_path(CAF_INCLUDE_DIR NAMES caf/config.hpp)
-find_library(CAF_CORE_LIBRARY NAMES caf_core)
-find_library(CAF_IO_LIBRARY NAMES caf_io)
-
-if(CAF_INCLUDE_DIR)
-  file(STRINGS ${CAF_INCLUDE_DIR}/caf/config.hpp caf_version_line REGEX "#define CAF_VERSION [0-9]+")
-  if(caf_version_line MATCHES "CAF_VERSION ([0-9]+)")
-    math(EXPR caf_major "${CMAKE_MATCH_1} / 10000")
-    math(EXPR caf_minor "${CMAKE_MATCH_1} / 100 % 100")
-    math(EXPR caf_patch "${CMAKE_MATCH_1} % 100")
-    set(CAF_VERSION ${caf_major}.${caf_minor}.${caf_patch})
-  endif()
+# Finds the C++ Actor Framework, version 0.17 or 1.x. CAF 1.x has a CMake package, but Debian's CAF 0.17 has none.
+# Defines CAF::core and CAF::io, CAF_VERSION, CAF_INCLUDE_DIR and CAF_FOUND.
+if(NOT TARGET CAF::io)
+  find_package(CAF CONFIG QUIET COMPONENTS core io)
 endif()
-
-include(FindPackageHandleStandardArgs)
-find_package_handle_standard_args(CAF REQUIRED_VARS CAF_CORE_LIBRARY CAF_IO_LIBRARY CAF_INCLUDE_DIR
-                                  VERSION_VAR CAF_VERSION)
-if(CAF_FOUND AND NOT TARGET CAF::core)
+if(TARGET CAF::io)
+  get_target_property(caf_include_dirs CAF::core INTERFACE_INCLUDE_DIRECTORIES)
+  find_path(CAF_INCLUDE_DIR NAMES caf/config.hpp HINTS ${caf_include_dirs})
+else()
+  find_path(CAF_INCLUDE_DIR NAMES caf/config.hpp)
+  find_library(CAF_CORE_LIBRARY NAMES caf_core)
+  find_library(CAF_IO_LIBRARY NAMES caf_io)
+  if(NOT CAF_INCLUDE_DIR OR NOT CAF_CORE_LIBRARY OR NOT CAF_IO_LIBRARY)
+    message(FATAL_ERROR "CAF is missing; install version 0.17 or 1.x, or add its directory to CMAKE_PREFIX_PATH")
+  endif()
   add_library(CAF::core UNKNOWN IMPORTED)
   set_target_properties(CAF::core PROPERTIES IMPORTED_LOCATION ${CAF_CORE_LIBRARY}
                         INTERFACE_INCLUDE_DIRECTORIES ${CAF_INCLUDE_DIR}
@@ -26,4 +21,23 @@ if(CAF_FOUND AND NOT TARGET CAF::core)
   set_target_properties(CAF::io PROPERTIES IMPORTED_LOCATION ${CAF_IO_LIBRARY}
                         INTERFACE_LINK_LIBRARIES CAF::core)
 endif()
+
+# The headers tell the version. From 0.18 on, they define its parts, and CAF_VERSION is unreliable.
+file(GLOB caf_headers ${CAF_INCLUDE_DIR}/caf/config.hpp ${CAF_INCLUDE_DIR}/caf/detail/build_config.hpp)
+set(caf_text)
+foreach(header IN LISTS caf_headers)
+  file(STRINGS ${header} lines REGEX "#define CAF_VERSION(_MAJOR|_MINOR)? [0-9]+")
+  string(APPEND caf_text "${lines};")
+endforeach()
+if(caf_text MATCHES "CAF_VERSION_MAJOR ([0-9]+).*CAF_VERSION_MINOR ([0-9]+)")
+  set(CAF_VERSION ${CMAKE_MATCH_1}.${CMAKE_MATCH_2})
+elseif(caf_text MATCHES "CAF_VERSION ([0-9]+)")
+  math(EXPR caf_major "${CMAKE_MATCH_1} / 10000")
+  math(EXPR caf_minor "${CMAKE_MATCH_1} / 100 % 100")
+  set(CAF_VERSION ${caf_major}.${caf_minor})
+endif()
+if(NOT CAF_VERSION MATCHES "^(0\\.17|1\\.[1-9])")
+  message(FATAL_ERROR "CAF ${CAF_VERSION} is not supported; use 0.17, or 1.x from 1.1 on")
+endif()
+set(CAF_FOUND TRUE)
 mark_as_advanced(CAF_INCLUDE_DIR CAF_CORE_LIBRARY CAF_IO_LIBRARY)

@@ -25,7 +25,7 @@ function(understudy_embed)
                         "    return {bytes, sizeof bytes - 1};\n  }\n")
   endforeach()
 
-  set(root ${CMAKE_BINARY_DIR}/embedded)
+  set(root ${PROJECT_BINARY_DIR}/embedded_files)
   file(RELATIVE_PATH stem ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/${name})
   file(GENERATE OUTPUT ${root}/${stem}.hpp CONTENT "#pragma once\n#include <string_view>\n\n${declaration}\n")
   file(GENERATE OUTPUT ${root}/${stem}.cpp CONTENT "#include \"${name}.hpp\"

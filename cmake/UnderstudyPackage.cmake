@@ -8,28 +8,31 @@ include(GNUInstallDirs)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/understudy)
 
-foreach(library messages runtime crdt json live client rocks simulator checkers actors node app testkit compare)
+# The libraries of the outside client are a set of their own, which a project can load without CAF.
+set(client_targets us_capnp us_schemas us_messages us_core us_client)
+foreach(library runtime crdt live rocks simulator checkers actors node_schemas node app testkit compare_schemas compare)
   if(TARGET us_${library})
-    set_target_properties(us_${library} PROPERTIES EXPORT_NAME ${library})
-    list(APPEND package_targets us_${library})
+    list(APPEND node_targets us_${library})
   endif()
 endforeach()
-foreach(schemas us_schemas us_node_schemas us_compare_schemas)
-  if(TARGET ${schemas})
-    list(APPEND package_targets ${schemas})
-  endif()
+foreach(target IN LISTS client_targets node_targets)
+  string(REGEX REPLACE "^us_" "" name ${target})
+  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name})
 endforeach()
 
 # Every other library links us_messages, so these options reach every program that uses the package.
 target_compile_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_compile_options}>")
 target_link_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_link_options}>")
 
-add_custom_target(package_libraries DEPENDS ${package_targets})  # Builds every installed library.
+add_custom_target(package_libraries DEPENDS ${client_targets} ${node_targets})  # Builds every installed library.
 
-install(TARGETS ${package_targets} EXPORT understudyTargets
-        ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
-install(TARGETS lab RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(EXPORT understudyTargets NAMESPACE understudy:: DESTINATION ${package_dir})
+install(TARGETS ${client_targets} EXPORT understudyClientTargets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+install(EXPORT understudyClientTargets NAMESPACE understudy:: DESTINATION ${package_dir})
+if(UNDERSTUDY_NODE)
+  install(TARGETS ${node_targets} EXPORT understudyTargets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+  install(EXPORT understudyTargets NAMESPACE understudy:: DESTINATION ${package_dir})
+  install(TARGETS lab RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+endif()
 
 # Installs the public headers and the headers that they include. The staging step runs at install time, when the
 # generated schema headers exist.
@@ -47,5 +50,5 @@ write_basic_package_version_file(${CMAKE_BINARY_DIR}/understudyConfigVersion.cma
                                  COMPATIBILITY SameMinorVersion)
 install(FILES ${CMAKE_BINARY_DIR}/understudyConfig.cmake
               ${CMAKE_BINARY_DIR}/understudyConfigVersion.cmake
-              cmake/FindCAF.cmake cmake/UnderstudyEmbed.cmake cmake/UnderstudySchemas.cmake
+              cmake/FindCAF.cmake cmake/UnderstudyDependencies.cmake cmake/UnderstudyEmbed.cmake cmake/UnderstudySchemas.cmake
         DESTINATION ${package_dir})

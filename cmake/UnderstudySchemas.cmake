@@ -9,21 +9,22 @@ find_program(CAPNPC_CXX_PROGRAM capnpc-c++ REQUIRED)
 
 function(understudy_schemas)
   cmake_parse_arguments(arg "" "TARGET" "FILES;IMPORTS" ${ARGN})
-  set(root ${CMAKE_BINARY_DIR}/schemas)
+  set(root ${PROJECT_BINARY_DIR}/schemas)
+  get_property(own_imports GLOBAL PROPERTY UNDERSTUDY_SCHEMAS)  # The directory of understudy/merge.capnp.
   set(sources)
   foreach(file IN LISTS arg_FILES)
     get_filename_component(path ${file} ABSOLUTE)
     file(RELATIVE_PATH relative ${PROJECT_SOURCE_DIR} ${path})
     set(out ${root}/${relative})
     set(imports)
-    foreach(dir IN LISTS arg_IMPORTS UNDERSTUDY_SCHEMAS)  # UNDERSTUDY_SCHEMAS holds understudy/merge.capnp.
+    foreach(dir IN LISTS arg_IMPORTS own_imports)
       list(APPEND imports -I${dir})
     endforeach()
     add_custom_command(
       OUTPUT ${out}.c++ ${out}.h
       COMMAND ${CMAKE_COMMAND} -E make_directory ${root}
       COMMAND ${CAPNP_PROGRAM} compile -o${CAPNPC_CXX_PROGRAM}:${root}
-              --src-prefix=${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR} -I/usr/include ${imports} ${path}
+              --src-prefix=${PROJECT_SOURCE_DIR} -I${PROJECT_SOURCE_DIR} ${imports} ${path}
       DEPENDS ${path}
       COMMENT "Schema ${relative}"
       VERBATIM)
@@ -31,7 +32,7 @@ function(understudy_schemas)
   endforeach()
   add_library(${arg_TARGET} STATIC ${sources})
   target_include_directories(${arg_TARGET} SYSTEM PUBLIC $<BUILD_INTERFACE:${root}>)
-  target_link_libraries(${arg_TARGET} PUBLIC CapnProto::capnp)
+  target_link_libraries(${arg_TARGET} PUBLIC understudy::capnp)
   if(UNDERSTUDY_SANITIZE)
     target_compile_options(${arg_TARGET} PRIVATE -fsanitize=${UNDERSTUDY_SANITIZE})
   endif()

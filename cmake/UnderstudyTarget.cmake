@@ -12,6 +12,17 @@ endif()
 include(PublicHeaders)
 set(UNDERSTUDY_INCLUDE_DIRS ${PROJECT_SOURCE_DIR} ${UNDERSTUDY_PUBLIC_DIRS})
 
+# The precompiled headers and the header-only libraries have no target that would bring their directories along.
+find_path(NLOHMANN_JSON_INCLUDE_DIR nlohmann/json.hpp REQUIRED)
+include_directories(SYSTEM ${NLOHMANN_JSON_INCLUDE_DIR} $<TARGET_PROPERTY:CapnProto::capnp,INTERFACE_INCLUDE_DIRECTORIES>)
+if(UNDERSTUDY_NODE)
+  find_path(CLI11_INCLUDE_DIR CLI/CLI.hpp REQUIRED)
+  include_directories(SYSTEM ${CLI11_INCLUDE_DIR} ${CAF_INCLUDE_DIR})
+  if(CAF_VERSION VERSION_GREATER_EQUAL 1)  # CAF 1.x deprecates functions for which CAF 0.17 has no replacement.
+    add_compile_options(-Wno-deprecated-declarations)
+  endif()
+endif()
+
 if(UNDERSTUDY_SANITIZE)
   add_link_options(-fsanitize=${UNDERSTUDY_SANITIZE})
 endif()
@@ -59,12 +70,15 @@ set(UNDERSTUDY_GROUP_SIZE 30 CACHE STRING "The most source files that are compil
 if(UNDERSTUDY_GROUPS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   set(precompiles_headers ON)
 endif()
-set(common_headers <caf/actor_system.hpp> <caf/event_based_actor.hpp> <capnp/generated-header-support.h> <capnp/message.h>
-    <capnp/schema.h> <capnp/serialize.h> <algorithm> <chrono> <deque> <map> <set> <span> <variant>)
+set(common_headers <capnp/generated-header-support.h> <capnp/message.h> <capnp/schema.h> <capnp/serialize.h> <algorithm>
+    <chrono> <deque> <map> <set> <span> <variant>)
+if(UNDERSTUDY_NODE)
+  list(PREPEND common_headers <caf/actor_system.hpp> <caf/event_based_actor.hpp>)
+endif()
 
 function(understudy_precompile name)
-  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cpp CONTENT "")
-  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cpp)
+  file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cpp CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cpp)
   understudy_compile_options(${name})
   target_precompile_headers(${name} PRIVATE ${ARGN})
   # UNDERSTUDY_WERROR must not cause a new precompiled header, which would invalidate every object in ccache.
@@ -127,13 +141,16 @@ function(understudy_library name)
   target_link_libraries(us_${name} PUBLIC ${arg_LINK} PRIVATE ${arg_LINK_PRIVATE})
   target_compile_features(us_${name} PUBLIC cxx_std_20)
   understudy_compile_options(us_${name})
-  understudy_use_precompiled(us_${name} us_precompiled)
+  # The client's libraries must not see CAF, whose headers alone create references to its symbols.
+  if(NOT name MATCHES "^(messages|core|client)$")
+    understudy_use_precompiled(us_${name} us_precompiled)
+  endif()
 endfunction()
 
 # Programs use mimalloc. All actors of a node allocate on one thread that is not the main thread, where glibc's allocator
 # takes a third of a busy leader's CPU time. The libraries do not depend on mimalloc, and sanitizers have their own
 # allocators.
-if(NOT UNDERSTUDY_SANITIZE)
+if(PROJECT_IS_TOP_LEVEL AND UNDERSTUDY_NODE AND NOT UNDERSTUDY_SANITIZE)
   find_package(mimalloc REQUIRED)
 endif()
 
@@ -146,7 +163,7 @@ function(understudy_executable name)
   endif()
   understudy_groups(${name} ${UNDERSTUDY_GROUP_SIZE} groups ${arg_SOURCES})
   add_executable(${name} ${groups})
-  target_link_libraries(${name} PRIVATE ${arg_LINK})
+  target_link_libraries(${name} PRIVATE ${arg_LINK} CAF::core)  # The precompiled headers refer to CAF.
   if(TARGET mimalloc AND NOT arg_LIBC_ALLOCATOR)
     target_link_libraries(${name} PRIVATE -Wl,--push-state,--no-as-needed mimalloc -Wl,--pop-state)
   endif()

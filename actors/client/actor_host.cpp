@@ -18,17 +18,17 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   object_->self_ = this;
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
+  // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+  set_interceptor([this](auto handle_message) {
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    if (may_run()) handle_message();
+  });
   set_exit_handler([this](caf::exit_msg& exit) {
     if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
     if (std::exchange(is_object_stopped_, true)) return;
     object_->stop();
     on_object_stopped();
   });
-}
-
-caf::invoke_message_result actor_host::consume(caf::mailbox_element& element) {
-  const handler_scope scope{*node().ports.busy_heartbeat, label_};
-  return node_actor::consume(element);
 }
 
 void actor_host::on_exit() {

@@ -23,8 +23,6 @@ class actor_host : public node_actor {
              call_transport* transport);
 
   const char* name() const override { return receiver_.name.c_str(); }
-  /// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
-  caf::invoke_message_result consume(caf::mailbox_element& element) override;
   void on_exit() override;
 
  protected:
@@ -40,6 +38,8 @@ class actor_host : public node_actor {
   void quit_after_sending_calls();
 
  private:
+  /// Returns false if the actor must drop its next message, unless that is a kill.
+  virtual bool may_run() const { return true; }
   /// Runs after the object's stop().
   virtual void on_object_stopped() {}
 

@@ -129,15 +129,22 @@ actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>(waiter_);
-  try {
-    route(std::move(request), [state](call_outcome result) { state->complete(std::move(result)); });
-  } catch (const rejected& e) {
-    // Complete later, so that a callback never runs inside the function that made the call.
-    host_.defer([state, text = std::string{e.what()}] {
-      state->complete({outcome_kind::rejected, message::Reason::MALFORMED, text});
-    });
-  }
+  // If the actor terminates first, a coroutine that awaits the call must be released.
+  const std::shared_ptr<detail::call_state> guarded{state.get(),
+                                                    [state](auto*) { state->drop_callback(); }};
+  submit(std::move(request),
+         [guarded](call_outcome result) { guarded->complete(std::move(result)); });
   return state;
+}
+
+void actor_transport::submit(detail::call_request request,
+                             const std::function<void(call_outcome)>& callback) try {
+  route(std::move(request), callback);
+} catch (const rejected& e) {
+  // Complete later, so that a callback never runs inside the function that made the call.
+  host_.defer([callback, text = std::string{e.what()}] {
+    callback({outcome_kind::rejected, message::Reason::MALFORMED, text});
+  });
 }
 
 void actor_transport::route(detail::call_request request,
@@ -170,13 +177,17 @@ void actor_transport::route(detail::call_request request,
   gateways_->submit(to.service->name(), std::move(call));
 }
 
-void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) try {
-  const auto of = locate_receiver(host_.node(), watch->read.to);
-  post_when_running(
-      host_, watch_hub_key(),
-      understudy::start_watch{
-          of.service->name(), invoke_of(watch->read, *of.info, take_caller(watch->read.options)),
-          std::make_shared<actor_subscription>(host_.address(), watch, lifetime_)});
+void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  subscribe(watch->read, std::make_shared<actor_subscription>(host_.address(), watch, lifetime_));
+}
+
+void actor_transport::subscribe(detail::call_request read,
+                                std::shared_ptr<subscription> watcher) try {
+  const auto of = locate_receiver(host_.node(), read.to);
+  post_when_running(host_, watch_hub_key(),
+                    understudy::start_watch{of.service->name(),
+                                            invoke_of(read, *of.info, take_caller(read.options)),
+                                            std::move(watcher)});
 } catch (const rejected& e) {
   throw std::invalid_argument{e.what()};
 }

@@ -13,6 +13,7 @@ namespace understudy {
 
 class gateway_client;
 class node_actor;
+class subscription;
 
 /// Asks the node's actor proxy to send a request to the plain actor `actor` on the node `node`.
 struct call_actor {
@@ -36,6 +37,11 @@ class actor_transport final : public detail::call_transport {
 
   std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
   void start_watch(std::shared_ptr<detail::watch_state> watch) override;
+
+  /// Like start_call(), but passes the outcome to `callback`, in the host's context.
+  void submit(detail::call_request request, const std::function<void(call_outcome)>& callback);
+  /// Like start_watch(), but passes the results of `read` to `watcher`.
+  void subscribe(detail::call_request read, std::shared_ptr<subscription> watcher);
 
  private:
   void route(detail::call_request request, std::function<void(call_outcome)> callback);

@@ -15,6 +15,7 @@
 
 #include <caf/actor_system.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

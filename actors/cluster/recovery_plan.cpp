@@ -3,6 +3,7 @@
 #include "runtime/service/partition.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>

@@ -4,6 +4,7 @@
 #include "runtime/service/partition.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -200,20 +200,17 @@ void admin_api::handle_get(const http_request& request, const http_reply& reply)
     });
   }
   if (path == "/readyz")
-    return with_node_snapshot(reply, [this, reply, access = http_access{*node_, request}](
-                                         const node_snapshot& view) {
-      auto reason = node_unready_reason(view, reported_);
-      if (reason.empty()) reason = metadata_unready_reason(view, node_->timing);
-      if (const auto users = node_->current_users(); reason.empty() && users && users->is_pending())
-        reason = users_pending_text;
-      if (!access.allows(user_role::read))
-        return reply.send(readiness_without_details(reason.empty()));
-      reply.send(reason.empty()
-                     ? http_status(200, "ready",
-                                   readiness_warning(*node_, services_with_full_disk(view),
-                                                     metadata_problem(view)))
-                     : http_error(503, reason + dial_errors_text(*node_)));
-    });
+    return with_node_snapshot(
+        reply, [this, reply, access = http_access{*node_, request}](const node_snapshot& view) {
+          const auto reason = unready_reason(*node_, view, reported_);
+          if (!access.allows(user_role::read))
+            return reply.send(readiness_without_details(reason.empty()));
+          reply.send(reason.empty()
+                         ? http_status(200, "ready",
+                                       readiness_warning(*node_, services_with_full_disk(view),
+                                                         metadata_problem(view)))
+                         : http_error(503, reason + dial_errors_text(*node_)));
+        });
   if (path == "/metrics") return send_metrics(*node_, reported_, reply);
   if (path == node_keys_path) return reply.send(describe_node_keys(*node_));
   if (path == view_path) return reply.send(describe_view(*node_));

@@ -197,7 +197,8 @@ app attach_entities(const app& application, const cluster_config& config,
       .incarnation = node.incarnation,
       .frame_bytes = config.link.max_frame,
       .request_bytes = request_bytes_max(node, config.link.max_frame),
-      .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk),
+      .crashes = std::make_shared<crash_ledger>(node.id, node.ports.clock, *node.ports.disk,
+                                                node.records_crashes),
       .heartbeat = node.ports.busy_heartbeat,
       .node = &node};
   for (const auto& each : application.services) {

@@ -272,7 +272,11 @@ engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context
     const auto memtables = node.memory->buffer_bytes(partitions * limits.memtable_bytes);
     limits.memtable_bytes = std::max(memtables / partitions, memtable_bytes_min);
   }
+#ifdef UNDERSTUDY_WITHOUT_ROCKSDB
+  throw std::invalid_argument{validate_build(config).error().text};
+#else
   return rocks_engine(limits);
+#endif
 }
 
 /// Publishes the node's first view, and checks that the program can read the cluster's data.
@@ -315,6 +319,24 @@ void validate_pages(const app& application) {
     if (file.content_type.empty() || !std::ranges::all_of(file.content_type, is_printable))
       throw std::invalid_argument{subject + "invalid content type; use a type such as text/html"};
   }
+}
+
+status validate_build(const cluster_config& config) {
+  [[maybe_unused]] const auto lacks = [&](const std::string& service, const char* key,
+                                          const char* option) {
+    return failure{errc::invalid_config, config.file + ": service." + service + "." + key +
+                                             ": this program was built with " + option +
+                                             "=OFF; change the setting, or the build"};
+  };
+  for ([[maybe_unused]] const auto& each : config.services) {
+#ifdef UNDERSTUDY_WITHOUT_ROCKSDB
+    if (each.state == state_kind::rocksdb) return lacks(each.name, "state", "UNDERSTUDY_ROCKSDB");
+#endif
+#ifdef UNDERSTUDY_WITHOUT_VIRTUAL_ADDRESSES
+    if (each.addresses) return lacks(each.name, "addresses", "UNDERSTUDY_VIRTUAL_ADDRESSES");
+#endif
+  }
+  return done{};
 }
 
 void validate_services(const app& application) {

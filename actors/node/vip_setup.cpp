@@ -5,6 +5,12 @@
 
 namespace understudy {
 
+#ifdef UNDERSTUDY_WITHOUT_VIRTUAL_ADDRESSES
+result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context&, vip_options) {
+  return failure{errc::invalid_config,
+                 "this program was built with UNDERSTUDY_VIRTUAL_ADDRESSES=OFF"};
+}
+#else
 result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& node,
                                                            vip_options setup) {
   const auto interface = setup.interface;
@@ -16,6 +22,7 @@ result<std::shared_ptr<live_vip_manager>> open_vip_manager(const node_context& n
                                                ", left behind by a previous process");
   return opened;
 }
+#endif
 
 status validate_single_host(const cluster_config& config) {
   if (config.nodes.size() < 2) return done{};

@@ -8,6 +8,7 @@
 #include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <optional>
 #include <span>

@@ -27,25 +27,15 @@ class instance_host final : public detail::actor_host {
         lease_(start.lease) {}
 
   caf::behavior make_behavior() override {
-    if (has_lease()) start_object();
+    if (may_run()) start_object();
     return serve({}, {[this](const pending_request& request) { handle_request(request); },
                       [this](const requests_drained&) { quit_after_sending_calls(); }});
   }
 
+ private:
   /// Without the lease, drops every message except the manager's kill. A dropped pending_request
   /// reports that the request was not accepted, so the proxy sends it to the next instance.
-  caf::invoke_message_result consume(caf::mailbox_element& element) override {
-    if (has_lease() || is_kill(element.content())) return actor_host::consume(element);
-    return caf::invoke_message_result::consumed;
-  }
-
- private:
-  static bool is_kill(const caf::type_erased_tuple& content) {
-    return content.match_elements<caf::exit_msg>() &&
-           content.get_as<caf::exit_msg>(0).reason == caf::exit_reason::kill;
-  }
-
-  bool has_lease() const { return lease_->is_valid(now()); }
+  bool may_run() const override { return lease_->is_valid(now()); }
 
   void handle_request(const pending_request& request) {
     const auto started = request.start();

@@ -4,6 +4,7 @@
 #include "actors/status/partition_status.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <algorithm>
 
@@ -140,6 +141,15 @@ std::string metadata_problem(const node_snapshot& view) {
   if (status.getCannotCommit()) return "the metadata group cannot commit";
   return status.getLeader().size() > 0 || status.getElecting() ? ""
                                                                : "the metadata group has no leader";
+}
+
+std::string unready_reason(const node_context& node, const node_snapshot& view,
+                           const std::vector<reported_service>& services) {
+  auto reason = node_unready_reason(view, services);
+  if (reason.empty()) reason = metadata_unready_reason(view, node.timing);
+  if (const auto users = node.current_users(); reason.empty() && users && users->is_pending())
+    reason = users_pending_text;
+  return reason;
 }
 
 }  // namespace understudy

@@ -12,6 +12,10 @@
 
 namespace understudy {
 
+/// Returns the reason why `node` is not ready, or an empty string. Combines the conditions below.
+std::string unready_reason(const node_context& node, const node_snapshot& view,
+                           const std::vector<reported_service>& services);
+
 /// Returns the reason why the node cannot serve the requests of `services`, or an empty string.
 std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services);

@@ -5,6 +5,7 @@
 #include "runtime/node/memory_limit.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <optional>
 #include <vector>

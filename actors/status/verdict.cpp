@@ -4,6 +4,7 @@
 #include "runtime/service/import_records.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>

@@ -1,3 +1,4 @@
+#include "actors/http/openapi.hpp"
 #include "actors/http/settings_api.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
@@ -11,7 +12,6 @@
 #include "apps/cli/launcher/descriptors.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/server_screen.hpp"
-#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
@@ -47,35 +47,6 @@ struct cli_options {
   std::vector<std::string> call_args;
   std::string admin;  ///< The admin address of a node, which replaces the nodes of the file.
 };
-
-config_schema config_language_of(const app& application) {
-  config_schema language;
-  for (const auto& service : application.services) {
-    language.services.push_back(service.name());
-    if (const auto* request = service.first_unroutable())
-      language.unpartitionable[service.name()] = request->request.getShortDisplayName().cStr();
-  }
-  for (const auto& frontend : application.frontends) {
-    language.frontend_keys.push_back(frontend.config_key);
-    if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
-  }
-  for (const auto& singleton : singletons_of(application))
-    language.singletons.push_back(singleton.name);
-  language.tables = application.config_tables;
-  language.read_tables = application.read_config;
-  return language;
-}
-
-/// Returns the language for the start of a node, which also refuses incompatible stored types.
-config_schema node_language_of(const app& application, const run_options& options) {
-  auto language = config_language_of(application);
-  language.check_schemas = [own = describe_stored_types(application.services, application.version),
-                            accepted = options.accepted_schema_change](std::string_view catalog) {
-    const auto checked = check_schemas(catalog, own, accepted);
-    return checked ? status{done{}} : checked.error();
-  };
-  return language;
-}
 
 std::string call_help_text(const app& application) {
   std::string text = "Requests of this program:\n";
@@ -383,6 +354,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   add_dead_letters_command(parser, cli.dead_letters);
   add_entities_commands(parser, cli.entities);
   add_backup_commands(parser, cli);
+  parser.add_command("openapi", "Print the OpenAPI document of the services, without a cluster");
 
   auto* lead = parser.add_command("lead", "Transfer leadership to another node");
   lead->add_option("-n,--node", cli.lead.node, "The node that should become the leader")
@@ -500,6 +472,9 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
 
 int dispatch(const command_parser& parser, cli_options& cli, const app& application,
              const app_factory& make_app) {
+  if (parser.is_selected("openapi"))
+    return print_response({200, openapi_document(application.name, application.version,
+                                                 callable_services(application))});
   if (parser.is_selected("losses") && !cli.losses.replay)
     return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);

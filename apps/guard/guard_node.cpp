@@ -7,7 +7,7 @@
 #include "actors/node/vip_setup.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
-#include "apps/cli/commands/node_assembly.hpp"
+#include "apps/cli/host/node_assembly.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/hook_runner.hpp"
 #include "runtime/cluster/node_status.hpp"

@@ -2,12 +2,20 @@
 /// A CAF broker that counts how often the event loop has resumed the broker. Subclasses need the
 /// count because some calls into CAF take effect only after the current loop iteration.
 
+#include "runtime/caf/version.hpp"
+
 #include <caf/io/broker.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 namespace understudy {
+
+/// Returns the bytes that a broker has received, whose type depends on the version of CAF.
+inline std::string_view bytes_of(const caf::io::new_data_msg& message) {
+  return {reinterpret_cast<const char*>(message.buf.data()), message.buf.size()};
+}
 
 /// The base class for the broker (CAF's socket-handling actor) of a frontend, which is a server for
 /// one client protocol.
@@ -17,7 +25,7 @@ class counted_broker : public caf::io::broker {
 
   /// Counts one event loop iteration and then processes up to `messages_max` messages from the
   /// broker's mailbox. Only CAF calls this function.
-  resume_result resume(caf::execution_unit* unit, std::size_t messages_max) final {
+  resume_result resume(actor_loop* unit, std::size_t messages_max) final {
     ++iterations_;
     return broker::resume(unit, messages_max);
   }

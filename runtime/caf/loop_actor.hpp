@@ -3,8 +3,8 @@
 /// then travels from the socket to the actor and back without a thread switch. Message handlers
 /// must therefore not block, and must pass long-running work to the executor.
 ///
-/// Pinning relies on this behavior of default_multiplexer in CAF 0.17:
-/// - exec_later() accepts any resumable of subtype io_actor, and takes over the reference that
+/// Pinning relies on this behavior of CAF's default_multiplexer:
+/// - The multiplexer accepts any resumable of subtype io_actor, and takes over the reference that
 ///   enqueue() or launch() added.
 /// - A resumable that is scheduled from the loop thread runs in the next iteration. A resumable
 ///   that is scheduled from another thread passes through a pipe.
@@ -15,6 +15,7 @@
 #include "runtime/caf/task.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <kj/function.h>
 
 #include <functional>
 #include <utility>
@@ -28,28 +29,39 @@ class loop_actor : public caf::event_based_actor {
       : caf::event_based_actor(config), loop_(loop) {}
 
   // Overrides of CAF's scheduling hooks.
-  void enqueue(caf::mailbox_element_ptr element, caf::execution_unit* unit) final;
+  void launch(actor_loop* unit, bool lazy, bool hide) final;
+  subtype_t subtype() const noexcept final;
+#if UNDERSTUDY_CAF_1
+  bool enqueue(caf::mailbox_element_ptr element, actor_loop* unit) final;
+  resume_result resume(actor_loop* unit, std::size_t messages_max) final;
+#else
+  void enqueue(caf::mailbox_element_ptr element, actor_loop* unit) final;
   void enqueue(caf::strong_actor_ptr from, caf::message_id id, caf::message content,
-               caf::execution_unit* unit) final;
-  void launch(caf::execution_unit* unit, bool lazy, bool hide) final;
-  subtype_t subtype() const final;
-  caf::invoke_message_result consume(caf::mailbox_element& element) override;
+               actor_loop* unit) final;
+  caf::invoke_message_result consume(caf::mailbox_element& element) final;
+#endif
 
  protected:
   /// Enables or disables direct dispatch, which bypasses CAF's handler lookup because the lookup
   /// costs more than most handlers do. With direct dispatch, the actor passes frames (serialized
   /// protocol messages) to receive() and runs tasks (closures) immediately. Only other messages
   /// reach the CAF behavior.
-  void set_direct_dispatch(bool enabled) { direct_dispatch_ = enabled; }
-  /// Sets a function that the actor calls before handling each message.
-  void set_message_hook(std::function<void()> f) { message_hook_ = std::move(f); }
+  void set_direct_dispatch(bool enabled);
+  /// Sets a function `f(handle)` that runs for each message except a kill. `f` calls `handle()` to
+  /// let the actor handle the message. Otherwise the message is dropped.
+  void set_interceptor(std::function<void(kj::FunctionParam<void()>)> f) {
+    interceptor_ = std::move(f);
+  }
 
  private:
   virtual void receive(const frame&) {}
+  /// Returns true if `content` is a frame or a task, and has been handled.
+  template <class Content>
+  bool dispatch_directly(const Content& content);
 
   actor_loop* loop_;
   bool direct_dispatch_ = false;
-  std::function<void()> message_hook_;
+  std::function<void(kj::FunctionParam<void()>)> interceptor_;
 };
 
 }  // namespace understudy

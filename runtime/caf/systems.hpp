@@ -15,8 +15,12 @@
 
 namespace understudy {
 
-/// The event loop thread that runs the actors of a node.
-using actor_loop = caf::execution_unit;
+class stepped_scheduler;
+
+/// Registers the message types of CAF and Understudy, once for the process. With CAF 1.x, the
+/// registration must precede the start of any actor system. A program that has an actor system of
+/// its own therefore calls this function first. Does nothing with CAF 0.17.
+void register_caf_types();
 
 /// Sends `msg` to `to` after the event loop has polled the sockets once more. This is cheaper than
 /// a timer, which would wake two threads.
@@ -65,7 +69,7 @@ class stepped_system {
  private:
   std::unique_ptr<caf::actor_system_config> config_;
   std::unique_ptr<caf::actor_system> actors_;
-  caf::scheduler::test_coordinator* scheduler_;
+  stepped_scheduler* scheduler_ = nullptr;
 };
 
 /// CAF's clock and CAF's pending timers (delayed messages, request timeouts and behavior timeouts)

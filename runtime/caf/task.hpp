@@ -3,6 +3,7 @@
 /// that actor. Timers and executor jobs deliver their callbacks as tasks.
 
 #include "messages/frame.hpp"
+#include "runtime/caf/version.hpp"
 
 #include <caf/allowed_unsafe_message_type.hpp>
 
@@ -12,6 +13,8 @@
 #include <utility>
 
 namespace understudy {
+
+class local_message;
 
 /// A closure without parameters or result. Copies of a task share the closure.
 class task {
@@ -41,3 +44,17 @@ inline std::string to_string(const task&) {
 // The links between nodes transmit frames as raw bytes.
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(understudy::task)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(understudy::frame)
+
+#if UNDERSTUDY_CAF_1
+#include <caf/type_id.hpp>
+
+// Applications number their types from 200 on. The CMake variable of the same name moves the block.
+#ifndef UNDERSTUDY_FIRST_TYPE_ID
+#define UNDERSTUDY_FIRST_TYPE_ID 4000
+#endif
+CAF_BEGIN_TYPE_ID_BLOCK(understudy, UNDERSTUDY_FIRST_TYPE_ID)
+CAF_ADD_TYPE_ID(understudy, (understudy::frame))
+CAF_ADD_TYPE_ID(understudy, (understudy::task))
+CAF_ADD_TYPE_ID(understudy, (understudy::local_message))
+CAF_END_TYPE_ID_BLOCK(understudy)
+#endif

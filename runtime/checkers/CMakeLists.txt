@@ -1,5 +1,4 @@
 # History checkers. The library does not depend on CAF. nlohmann/json is a private dependency that
 # no header includes.
-find_path(NLOHMANN_JSON_INCLUDE_DIR nlohmann/json.hpp REQUIRED)
 file(GLOB_RECURSE checkers_sources CONFIGURE_DEPENDS *.cpp)
 understudy_library(checkers SOURCES ${checkers_sources})

@@ -3,6 +3,7 @@
 #include "runtime/mutants.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <xxhash.h>
 
 #include <algorithm>

@@ -357,6 +357,23 @@ void read_moves(const toml_reader& from, move_config& out) {
                                                  static_cast<std::int64_t>(out.bytes_per_second)));
 }
 
+/// A browser writes an origin in lower case, and without a path or the scheme's default port.
+std::vector<std::string> read_http_origins(const toml_reader& from) {
+  const auto origins = from.strings_or("http_origins", {});
+  for (const auto& each : origins) {
+    const bool has_tls = each.starts_with("https://");
+    const std::size_t host = has_tls ? 8 : 7;
+    if ((!has_tls && !each.starts_with("http://")) || each.size() == host ||
+        each.ends_with(has_tls ? ":443" : ":80") ||
+        each.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]", host) != each.npos)
+      from.fail("http_origins",
+                "\"" + each +
+                    "\" is not an origin; list each one as a browser sends it, such as "
+                    "\"https://shop.example.com\" or \"http://localhost:5173\"");
+  }
+  return origins;
+}
+
 std::vector<std::string> read_http_hosts(const toml_reader& from) {
   std::vector<std::string> hosts;
   for (const auto& each : from.strings_or("http_hosts", {})) {
@@ -384,9 +401,10 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   config.file = file;
   config.file_settings = config.shared_settings = shared_settings_of(from);
   config.is_received = other_nodes != nullptr;
-  read_cluster_table(
-      from, {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts"},
-      {"fast", "local", "lan", "wan"}, config);
+  read_cluster_table(from,
+                     {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts",
+                      "http_origins"},
+                     {"fast", "local", "lan", "wan"}, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
     link->allow_only({"max_inflight"});
@@ -432,6 +450,7 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   if (from->has("anonymous"))
     out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
   out.http_hosts = read_http_hosts(*from);
+  out.http_origins = read_http_origins(*from);
 }
 
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,

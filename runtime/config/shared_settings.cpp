@@ -80,11 +80,15 @@ result<cluster_config> parse_shared_settings(const std::string& text) {
 }
 
 bool settings_difference::is_live() const {
-  constexpr std::array<std::string_view, 8> live_keys{
-      "cluster.anonymous",      "cluster.existing",
-      "cluster.http_hosts",     "cluster.insecure",
-      "cluster.users",          "log.snapshot_bytes_per_second",
-      "moves.bytes_per_second", "moves.rebuild_after_seconds"};
+  constexpr std::array<std::string_view, 9> live_keys{"cluster.anonymous",
+                                                      "cluster.existing",
+                                                      "cluster.http_hosts",
+                                                      "cluster.http_origins",
+                                                      "cluster.insecure",
+                                                      "cluster.users",
+                                                      "log.snapshot_bytes_per_second",
+                                                      "moves.bytes_per_second",
+                                                      "moves.rebuild_after_seconds"};
   return std::ranges::count(live_keys, key) > 0 ||
          (key.starts_with("service.") && key.ends_with(".replicas"));
 }

@@ -27,14 +27,28 @@ void call_state::complete(call_outcome result) {
   is_complete_ = true;
   const auto callback = std::exchange(callback_, nullptr);
   lock.unlock();
+  completed_.notify_all();
   if (callback) callback();
 }
 
 void call_state::set_callback(std::function<void()> callback) {
+  if (!set_callback_if_pending(callback)) callback();
+}
+
+bool call_state::set_callback_if_pending(std::function<void()>& callback) {
+  const std::lock_guard lock{mutex_};
+  if (!is_complete_) callback_.swap(callback);
+  return !is_complete_;
+}
+
+void call_state::drop_callback() {
+  std::function<void()> dropped;
+  (void)set_callback_if_pending(dropped);
+}
+
+void call_state::block() {
   std::unique_lock lock{mutex_};
-  if (!is_complete_) return callback_.swap(callback);
-  lock.unlock();
-  callback();
+  completed_.wait(lock, [this] { return is_complete(); });
 }
 
 void call_state::wait() {
@@ -53,6 +67,25 @@ capnp::AnyPointer::Reader call_state::reply() {
   if (!reader_) throw std::logic_error{"the call is not done: " + result_.text};
   const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
   return reader_->getRoot<capnp::AnyPointer>();
+}
+
+bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
+                          bool owns_frame) {
+  struct frame_owner {
+    std::coroutine_handle<> owned;
+    ~frame_owner() {
+      if (owned) owned.destroy();
+    }
+  };
+  const auto owner = std::make_shared<frame_owner>();
+  if (owns_frame) owner->owned = suspended;
+  std::function<void()> callback = [owner, suspended] {
+    suspended.resume();
+    owner->owned = {};  // The coroutine has ended, or its next call owns it.
+  };
+  if (call->set_callback_if_pending(callback)) return true;
+  owner->owned = {};
+  return false;
 }
 
 void watch_state::deliver(std::string_view bytes, bool is_stale) const {

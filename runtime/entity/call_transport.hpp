@@ -12,6 +12,8 @@
 #include <capnp/serialize.h>
 
 #include <atomic>
+#include <condition_variable>
+#include <coroutine>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -57,7 +59,13 @@ class call_state {
   void complete(call_outcome result);
   /// Sets the function that complete() runs. Runs `callback` at once if the call is complete.
   void set_callback(std::function<void()> callback);
+  /// Like set_callback(), but returns false instead of running `callback` if the call is complete.
+  bool set_callback_if_pending(std::function<void()>& callback);
+  /// Destroys the callback of a call that will never complete.
+  void drop_callback();
   void wait();
+  /// Blocks the thread until the call is complete. For use by a waiter.
+  void block();
 
   bool is_complete() const { return is_complete_; }
   /// Returns the outcome, or default values while the call is pending.
@@ -68,11 +76,18 @@ class call_state {
  private:
   std::function<void(call_state&)> waiter_;
   std::mutex mutex_;
+  std::condition_variable completed_;
   std::atomic<bool> is_complete_{false};
   std::function<void()> callback_;
   call_outcome result_;
   std::optional<capnp::FlatArrayMessageReader> reader_;  ///< Reads `result_.reply`.
 };
+
+/// Makes `call` resume `suspended` when it completes. Returns false if the call is complete
+/// already. With `owns_frame`, destroys the coroutine if it throws, or if the call will never
+/// complete.
+bool resume_on_completion(std::shared_ptr<call_state> call, std::coroutine_handle<> suspended,
+                          bool owns_frame);
 
 /// One watch of an entity's state or of a query.
 struct watch_state {

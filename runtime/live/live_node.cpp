@@ -220,6 +220,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
   context->memory = options.memory;
+  context->on_stall = options.on_stall;
+  context->records_crashes = options.records_crashes;
   context->certificates = certificates;
   if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)

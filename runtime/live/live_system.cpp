@@ -7,7 +7,8 @@
 
 namespace understudy {
 
-live_system::live_system() {
+live_system::live_system(bool owns_process) {
+  if (!owns_process) return;
   retain_freed_memory(true);
   raise_descriptor_limit();
   std::signal(SIGPIPE, SIG_IGN);

@@ -11,7 +11,8 @@ class live_system : public loop_system {
  public:
   /// Starts the event loop, raises the limit of open files as far as permitted, and ignores
   /// SIGPIPE. Otherwise a handler that prints to a closed pipe would terminate the process.
-  live_system();
+  /// Without `owns_process`, only starts the event loop.
+  explicit live_system(bool owns_process = true);
 };
 
 }  // namespace understudy

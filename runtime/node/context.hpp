@@ -20,6 +20,7 @@
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -100,6 +101,11 @@ struct node_context {
   /// Limits the rate of the data that this node sends for moves. The program sets this member once,
   /// before any actor starts. May be null.
   mutable std::shared_ptr<transfer_budget> move_budget;
+  /// Set if another program embeds the node. Is called, on any thread, instead of ending the
+  /// process when a handler never returns.
+  std::function<void(const std::string& reason)> on_stall;
+  /// False if the node must not install the signal handlers of the crash ledger.
+  bool records_crashes = true;
   /// Counts and logs the bugs in the application's handlers.
   std::shared_ptr<handler_error_log> handler_errors = std::make_shared<handler_error_log>();
   /// Shares the event loop among the client requests of all replicas. Null until the first request.

@@ -30,19 +30,23 @@ std::array<struct sigaction, fatal_signals.size()> previous_actions;
 std::atomic<bool> is_exiting{false};
 thread_local const char* current_crash_file = nullptr;
 thread_local const char* current_label = "";
-thread_local work_id current_work = 0;
+thread_local std::atomic<work_id> current_work = 0;
 
-/// Appends the current thread's work to the file. Uses only async-signal-safe functions.
+/// Uses only async-signal-safe functions, as record_crash() does.
+void append_crash(const char* path, work_id work) {
+  const int descriptor =
+      work == 0 ? -1 : ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (descriptor < 0) return;
+  const crash_entry entry{.work = work};
+  [[maybe_unused]] const auto written = ::write(descriptor, &entry, sizeof entry);
+  ::close(descriptor);
+}
+
+/// Appends the current thread's work to the file.
 void record_crash() {
   const char* path = std::exchange(current_crash_file, nullptr);
   if (path == nullptr || is_exiting) return;
-  const int descriptor =
-      current_work == 0 ? -1 : ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (descriptor >= 0) {
-    const crash_entry entry{.work = current_work};
-    [[maybe_unused]] const auto written = ::write(descriptor, &entry, sizeof entry);
-    ::close(descriptor);
-  }
+  append_crash(path, current_work);
   // Comes last, because the standard error stream may be blocked.
   for (const char* text : {"the process is crashing in the handler: ", current_label, "\n"})
     if (::write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
@@ -98,11 +102,18 @@ std::vector<work_id> decode_crashes(std::string_view bytes) {
 
 }  // namespace
 
-crash_ledger::crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage)
-    : clock_(std::move(time)), real_path_(storage.real_path(file_name)) {
+crash_ledger::crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage,
+                           bool handles_signals)
+    : clock_(std::move(time)),
+      real_path_(storage.real_path(file_name)),
+      handles_signals_(handles_signals) {
   // A node whose file is unreadable only loses its evidence.
   if (const auto content = read_whole_file(storage, file_name, crash_file_bytes_max))
     set_crashes(self, decode_crashes(*content));
+}
+
+void crash_ledger::record_stall(work_id work) const {
+  append_crash(real_path_.c_str(), work);
 }
 
 /// The caller holds the mutex.
@@ -161,9 +172,9 @@ std::string crash_ledger::encode(const std::vector<work_id>& crashes) {
 }
 
 work_scope::work_scope(const crash_ledger& ledger, work_id work, const char* label) {
-  current_work = work;
+  current_work.store(work, std::memory_order_relaxed);
   current_label = label;
-  if (ledger.real_path_.empty()) return;
+  if (ledger.real_path_.empty() || !ledger.handles_signals_) return;
   [[maybe_unused]] static const bool is_installed = install_crash_handlers();
   thread_local const signal_stack stack;
   current_crash_file = ledger.real_path_.c_str();
@@ -171,10 +182,10 @@ work_scope::work_scope(const crash_ledger& ledger, work_id work, const char* lab
 
 work_scope::~work_scope() {
   current_crash_file = nullptr;
-  current_work = 0;
+  current_work.store(0, std::memory_order_relaxed);
 }
 
-work_id work_scope::current() {
+const std::atomic<work_id>& work_scope::of_this_thread() {
   return current_work;
 }
 

@@ -49,7 +49,12 @@ class crash_ledger {
   static constexpr duration second_attempt_delay = std::chrono::seconds{5};
 
   /// Creates the ledger of the node `self`, and loads that node's crashes from `storage`. Blocks.
-  crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage);
+  /// Without `handles_signals`, only record_stall() adds a crash of this node.
+  crash_ledger(node_id self, std::shared_ptr<const clock> time, disk& storage,
+               bool handles_signals = true);
+
+  /// Appends `work`, whose handler has not returned, to the file. Ignores the work 0.
+  void record_stall(work_id work) const;
 
   /// Decides whether this node may run `work` now. The first call after a crash starts the wait,
   /// which lasts `second_attempt_delay` plus `extra_wait`.
@@ -72,6 +77,7 @@ class crash_ledger {
 
   std::shared_ptr<const clock> clock_;
   std::string real_path_;  ///< Empty if the disk has no real files.
+  bool handles_signals_;
   std::atomic<bool> has_crashes_{false};
   mutable std::mutex mutex_;
   std::map<node_id, std::vector<work_id>> nodes_;
@@ -91,7 +97,9 @@ class work_scope {
   work_scope& operator=(const work_scope&) = delete;
 
   /// Returns the work that the current thread is running, or 0.
-  static work_id current();
+  static work_id current() { return of_this_thread(); }
+  /// Like current(), but lets another thread observe the work for as long as this thread runs.
+  static const std::atomic<work_id>& of_this_thread();
 };
 
 }  // namespace understudy

@@ -95,7 +95,10 @@ void node_actor::register_as(actor_key key) {
 void node_actor::start_inspection(const inspectable& replica) {
   if (!node_->inspector) return;
   node_->inspector->add(replica);
-  set_message_hook([inspector = node_->inspector] { inspector->mark_dirty(); });
+  set_interceptor([inspector = node_->inspector](auto handle_message) {
+    inspector->mark_dirty();
+    handle_message();
+  });
 }
 
 void node_actor::stop_inspection(const inspectable& replica) {

@@ -3,6 +3,7 @@
 /// simulator provides virtual time with per-node offsets, drift, jumps and pauses.
 
 #include "runtime/caf/task.hpp"
+#include "runtime/ports/time.hpp"
 
 #include <caf/actor.hpp>
 
@@ -10,12 +11,6 @@
 #include <cstdint>
 
 namespace understudy {
-
-/// A time span with nanosecond resolution.
-using duration = std::chrono::nanoseconds;
-/// A point in monotonic time. Time points are comparable only within one incarnation (one start) of
-/// one node.
-using time_point = std::chrono::time_point<std::chrono::steady_clock, duration>;
 
 /// Provides monotonic time, wall-clock time and timers.
 class clock {

@@ -1,5 +1,7 @@
 #include "runtime/posix/stall_detector.hpp"
 
+#include "runtime/entity/entity_host.hpp"
+
 #include <algorithm>
 #include <bit>
 #include <csignal>
@@ -105,11 +107,15 @@ void stall_detector::check_endless_handler(const node_context& node) {
   if (sample_.label == nullptr || sample_.length() - sample_.disk_wait < node.timing.stall_timeout)
     return;
   const auto checks = sample_.overdue_checks++;
-  if (checks == 0)
-    node.ports.log->write(severity::event,
-                          node.name + " aborts, because the handler " + sample_.label +
-                              " has not returned within stall_timeout_ms (" +
-                              std::to_string(node.timing.stall_timeout.count()) + ")");
+  const auto cause = std::string{"the handler "} + sample_.label +
+                     " has not returned within stall_timeout_ms (" +
+                     std::to_string(node.timing.stall_timeout.count()) + ")";
+  if (node.on_stall) {
+    if (checks > 0) return;
+    if (node.entity_host) node.entity_host->crashes().record_stall(*loop_work_.load());
+    return node.on_stall(cause);
+  }
+  if (checks == 0) node.ports.log->write(severity::event, node.name + " aborts, because " + cause);
   if (end_process_) return checks == checks_until_signal ? end_process_() : void();
   if (checks == checks_until_signal) ::pthread_kill(loop_thread_.load(), SIGABRT);
   if (checks == checks_until_exit) std::_Exit(128 + SIGABRT);

@@ -15,8 +15,10 @@
 /// detector therefore ends the process, by sending SIGABRT to the event loop's thread. The crash
 /// ledger then records the handler's work, and a core file shows where the handler was stuck. Time
 /// in which the handler waits for the records on disk (disk_wait.hpp) does not count toward this.
+/// For an embedded node, the detector records the work itself, and calls node_context::on_stall.
 
 #include "runtime/node/context.hpp"
+#include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
 #include <pthread.h>
@@ -48,6 +50,7 @@ class stall_detector {
     std::atomic_thread_fence(std::memory_order_release);
     current_handler_.store(label, std::memory_order_relaxed);
     loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
+    loop_work_.store(&work_scope::of_this_thread(), std::memory_order_release);
     is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
     sequence_.store(sequence + 2, std::memory_order_release);
   }
@@ -82,8 +85,9 @@ class stall_detector {
   /// A seqlock counter that is odd while `current_handler_` is being updated.
   std::atomic<std::uint64_t> sequence_{0};
   std::atomic<const char*> current_handler_{nullptr};
-  // The event loop's thread and its flag. Both are valid while a handler runs.
+  // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
+  std::atomic<const std::atomic<work_id>*> loop_work_{nullptr};
   std::atomic<const std::atomic<bool>*> is_loop_reading_disk_{nullptr};
 
   // The remaining fields are used only by the watchdog thread.

@@ -2,7 +2,7 @@
 /// The result of a request, as every client reports it.
 
 #include "messages/ids.hpp"
-#include "runtime/ports/clock.hpp"
+#include "runtime/ports/time.hpp"
 
 #include <optional>
 #include <string>

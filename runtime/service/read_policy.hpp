@@ -3,7 +3,7 @@
 /// result may be.
 
 #include "messages/ids.hpp"
-#include "runtime/ports/clock.hpp"
+#include "runtime/ports/time.hpp"
 
 #include <optional>
 #include <string>

@@ -6,7 +6,6 @@
 #include "runtime/simulation/ports/sim_executor.hpp"
 
 #include <caf/actor_registry.hpp>
-#include <caf/logger.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -271,8 +270,6 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
   const coverage_scope coverage_guard{coverage_};
   const stepped_timers::scope clock_guard{system_, process.caf_timers, process.clock->now()};
   const auto actors_before = static_cast<std::int64_t>(system().registry().running());
-  // Otherwise CAF calls into the logger for every message.
-  caf::logger::set_current_actor_system(nullptr);
   f();
   const auto jobs = run_actors(process);
   process.live_actors += static_cast<std::int64_t>(system().registry().running()) - actors_before;

@@ -129,15 +129,16 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason)))
     return on_child_failed(index, reason);
   entry.state = phase::ended;
-  node().ports.log->write(
-      severity::info, "child_ended",
-      {{"supervisor", name_}, {"child", entry.spec.name}, {"reason", system().render(reason)}});
+  node().ports.log->write(severity::info, "child_ended",
+                          {{"supervisor", name_},
+                           {"child", entry.spec.name},
+                           {"reason", exit_reason_text(system(), reason)}});
 }
 
 void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   entry.state = phase::waiting;
-  registry_->record_failure(entry.spec.name, system().render(reason));
+  registry_->record_failure(entry.spec.name, exit_reason_text(system(), reason));
   if (reason == permanent_failure_code) {
     const auto& text = reason.context().get_as<std::string>(0);
     node().ports.log->write(severity::event, text);
@@ -222,7 +223,7 @@ void supervisor::escalate(std::size_t index, const caf::error& reason) {
   const auto text = "supervisor " + name_ + " of " + node().name + " gives up after " +
                     std::to_string(window_.count()) + " failures in " +
                     std::to_string(window_ms.count()) + " ms; the last failure was in " +
-                    children_[index].spec.name + ": " + system().render(reason);
+                    children_[index].spec.name + ": " + exit_reason_text(system(), reason);
   node().ports.log->write(severity::event, text);
   stop_all(make_error(caf::sec::runtime_error, text));
 }
@@ -239,7 +240,7 @@ void supervisor::log_restart(const child& entry, const caf::error& reason, std::
   node().ports.log->write(severity::warning, "child_restarts",
                           {{"supervisor", name_},
                            {"child", entry.spec.name},
-                           {"reason", system().render(reason)},
+                           {"reason", exit_reason_text(system(), reason)},
                            {"attempt", attempt},
                            {"delay_ms", delay_ms.count()}});
 }

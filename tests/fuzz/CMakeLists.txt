@@ -105,7 +105,7 @@ fuzz_target(tls
                     runtime/ports/ip_prefix.cpp runtime/posix/atomic_file.cpp
             LIBRARIES -lssl -lcrypto -lfmt)
 fuzz_target(json
-            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_json json_test_schemas
+            SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime json_test_schemas
             PRODUCT runtime/json/json_decoder.cpp runtime/json/json_document.cpp runtime/json/json_encoder.cpp
             SCHEMAS tests/runtime/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)
@@ -116,7 +116,7 @@ fuzz_target(http
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
-            SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_runtime ${LDNS_LIBRARY}
+            SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_runtime understudy::ldns
             PRODUCT runtime/dns/answer_table.cpp runtime/dns/query.cpp runtime/dns/record_encoder.cpp
                     runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp runtime/ports/ip_prefix.cpp
             LIBRARIES -lldns -lfmt)

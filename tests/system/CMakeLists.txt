@@ -39,6 +39,11 @@ understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/
 understudy_test_run(orders_processes LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/orders_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/operator_test.py $<TARGET_FILE:flows>)
+understudy_test_run(openapi_and_origins LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/openapi_test.py $<TARGET_FILE:orders>)
+understudy_test(embedded_test LABEL unit FOLDER embedded LINK understudy::app flows_schemas)
+if(TARGET embedded)
+  understudy_test_run(embedded_sample LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embedded/sample_test.py $<TARGET_FILE:embedded>)
+endif()
 understudy_test_run(repair_commands LABEL cluster COST 45
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_resources LABEL net COST 55

@@ -48,6 +48,8 @@ const std::vector<banned>& banned_words() {
       {"std::async", everything, {"tests/bench/"}, "use an actor or the executor port"},
       {"caf::execution_unit", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"caf::scheduler", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
+      {"UNDERSTUDY_CAF_1", everything, {"runtime/caf/"}, "keep the difference in runtime/caf"},
+      {"caf::detail", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"caf::atom", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"CAF_ALLOW_UNSAFE_MESSAGE_TYPE",
        everything,

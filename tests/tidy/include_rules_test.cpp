@@ -166,8 +166,8 @@ TEST(Includes, KeepPatternsIndependentOfNodeAssembly) {
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
   for (const std::string sample :
-       {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/", "apps/chat/", "apps/orders/",
-        "apps/starter/", "apps/tags/", "apps/throttle/"}) {
+       {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/", "apps/chat/",
+        "apps/embedded/", "apps/orders/", "apps/starter/", "apps/tags/", "apps/throttle/"}) {
     ASSERT_TRUE(
         std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
     expect_includes(

@@ -61,8 +61,10 @@ TEST(Types, HaveUniqueQualifiedNames) {
     if (!file.cpp() || file.in("tests/")) continue;
     for (const auto& name : types_in(file.text)) {
       const auto [first, is_new] = defined.emplace(name, file.path);
-      EXPECT_TRUE(is_new) << name << " is defined in " << first->second << " and in " << file.path
-                          << ": give one of them another name or a namespace";
+      // One file may define a type in both branches of an #if.
+      EXPECT_TRUE(is_new || first->second == file.path)
+          << name << " is defined in " << first->second << " and in " << file.path
+          << ": give one of them another name or a namespace";
     }
   }
   EXPECT_GT(defined.size(), 300u);

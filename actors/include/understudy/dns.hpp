@@ -8,6 +8,10 @@
 /// apps/balance is a complete example, and docs/patterns/dns.md describes the behaviour. Link with
 /// `understudy::app`.
 
+#ifdef UNDERSTUDY_WITHOUT_DNS
+#error "<understudy/dns.hpp> needs Understudy to be built with UNDERSTUDY_DNS=ON"
+#endif
+
 #include <understudy/actor.hpp>
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

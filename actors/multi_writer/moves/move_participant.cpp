@@ -29,6 +29,7 @@
 #include "runtime/node/disk_limit.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

@@ -4,6 +4,7 @@
 #include "runtime/net/tls/tls_credentials.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

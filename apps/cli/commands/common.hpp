@@ -34,6 +34,20 @@ inline int usage_error(const std::string& text) {
 struct logging_options {
   bool json = false;
   severity level = severity::info;
+  std::function<void(severity, const std::string&)> on_line = {};  ///< See log_style::on_line.
+};
+
+/// Receives a remark that does not end a command.
+using warning_sink = std::function<void(const std::string&)>;
+inline void print_warning(const std::string& text) {
+  report_failure(text);
+}
+
+/// The settings of a node that shares its process with another program. See embedded_node_options.
+struct embedding_options {
+  std::size_t descriptors_max = 0;
+  bool records_crashes = false;
+  std::function<void(const std::string&)> on_stall;
 };
 
 struct run_options {
@@ -44,6 +58,7 @@ struct run_options {
   unsigned processes = 1;  ///< The number of node processes that share the node's memory limit.
   int process = -1;        ///< The index of this process among `processes`, or -1 in the launcher.
   std::string accepted_schema_change = {};  ///< See cluster_config::accepted_schema_change.
+  std::optional<embedding_options> embedding = {};
 };
 
 struct certs_options {

@@ -5,6 +5,7 @@
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
 
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>

@@ -2,6 +2,7 @@
 
 #include "actors/cluster/configured_view.hpp"
 #include "actors/http/token_api.hpp"
+#include "actors/node/program.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/node_configuration.hpp"
@@ -20,6 +21,8 @@
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/users/user_table.hpp"
+
+#include <fmt/ranges.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -77,7 +80,7 @@ class join_procedure {
   }
 
   /// Tries the seeds in turn, until the cluster has decided or `timeout` has passed.
-  result<cluster_config> run(std::chrono::seconds timeout) {
+  result<cluster_config> run(std::chrono::seconds timeout, const warning_sink& warn) {
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     // A timeout of 0 means one complete attempt with each seed.
     if (timeout.count() > 0) cancel_ = start_timer(timeout);
@@ -90,13 +93,12 @@ class join_procedure {
         // The reply of a node explains more than a refused connection.
         if (best.text.empty() || has_reached_node_) best = joined.error();
         if (is_first && &seed != &own_.seeds.back())
-          std::fprintf(stderr, "%s skips a seed: %s\n", own_.name.c_str(),
-                       joined.error().text.c_str());
+          warn(own_.name + " skips a seed: " + joined.error().text);
       }
       if (std::chrono::steady_clock::now() >= deadline) return best;
       if (is_first)
-        std::fprintf(stderr, "%s tries to join for up to %lld s: %s\n", own_.name.c_str(),
-                     static_cast<long long>(timeout.count()), best.text.c_str());
+        warn(fmt::format("{} tries to join for up to {} s: {}", own_.name, timeout.count(),
+                         best.text));
       std::this_thread::sleep_for(std::chrono::milliseconds{250});
     }
   }
@@ -135,6 +137,7 @@ class join_procedure {
   /// node.
   status check_startable(const cluster_config& config, const cluster_view& view) {
     const auto& node = config.nodes.front();
+    if (auto supported = validate_build(config); !supported) return supported;
     if (auto claimable = check_claimable(storage_, config.name, node.name); !claimable)
       return claimable;
     for (const auto& name : missing_groups_of(view, config))
@@ -296,7 +299,7 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   join_procedure procedure{std::move(*own), schema, **storage};
   if (const auto prepared = procedure.prepare(options, token_directory); !prepared)
     return prepared.error();
-  return procedure.run(std::chrono::seconds{options.timeout_seconds});
+  return procedure.run(std::chrono::seconds{options.timeout_seconds}, options.warn);
 }
 
 int run_token_command(const cluster_config& cluster, const token_options& options) {

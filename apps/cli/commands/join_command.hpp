@@ -4,6 +4,8 @@
 
 #include <understudy/config.hpp>
 
+#include "apps/cli/commands/common.hpp"
+
 #include <map>
 #include <string>
 #include <vector>
@@ -20,7 +22,8 @@ struct join_options {
   std::string token_file;
   bool replaces = false;
   bool is_witness = false;
-  int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
+  int timeout_seconds = 30;           ///< How long to repeat a join that may still succeed.
+  warning_sink warn = print_warning;  ///< Learns why the join takes longer.
 };
 
 struct own_settings;

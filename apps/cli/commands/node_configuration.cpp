@@ -1,9 +1,10 @@
 #include "apps/cli/commands/node_configuration.hpp"
 
-#include "apps/cli/commands/common.hpp"
+#include "actors/node/program.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/repair.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/net/join/join_client.hpp"
 #include "runtime/users/user_table.hpp"
@@ -84,6 +85,34 @@ result<cluster_config> merge_with_file(const cluster_view& view,
 
 }  // namespace
 
+config_schema config_language_of(const app& application) {
+  config_schema language;
+  for (const auto& service : application.services) {
+    language.services.push_back(service.name());
+    if (const auto* request = service.first_unroutable())
+      language.unpartitionable[service.name()] = request->request.getShortDisplayName().cStr();
+  }
+  for (const auto& frontend : application.frontends) {
+    language.frontend_keys.push_back(frontend.config_key);
+    if (frontend.is_public) language.public_frontend_keys.push_back(frontend.config_key);
+  }
+  for (const auto& singleton : singletons_of(application))
+    language.singletons.push_back(singleton.name);
+  language.tables = application.config_tables;
+  language.read_tables = application.read_config;
+  return language;
+}
+
+config_schema node_language_of(const app& application, const run_options& options) {
+  auto language = config_language_of(application);
+  language.check_schemas = [own = describe_stored_types(application.services, application.version),
+                            accepted = options.accepted_schema_change](std::string_view catalog) {
+    const auto checked = check_schemas(catalog, own, accepted);
+    return checked ? status{done{}} : checked.error();
+  };
+  return language;
+}
+
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
   const auto request = member_request(own);
   return load_repair(storage).applied_to(
@@ -91,7 +120,8 @@ cluster_view current_view(live_disk& storage, const cluster_view& stored, const 
 }
 
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
-                                           const local_nodes& local, bool asks_peers) {
+                                           const local_nodes& local, bool asks_peers,
+                                           const warning_sink& warn) {
   auto without_side_effects = schema;  // The program must see only the tables that are in effect.
   without_side_effects.read_tables = nullptr;
   auto listed = load_config(file, without_side_effects, local, file_purpose::running);
@@ -122,7 +152,7 @@ result<cluster_config> configure_from_file(const std::string& file, const config
   auto config = listed ? merge_with_file(*newest, members, *listed, schema)
                        : received_config(*newest, members.front(), schema);
   if (config && !listed)
-    report_failure("warning: " + listed.error().text + "; the node uses the cluster's settings");
+    warn("warning: " + listed.error().text + "; the node uses the cluster's settings");
   if (config) config->has_stored_settings = is_stored;
   return config;
 }

@@ -5,18 +5,25 @@
 /// view, or reaches a node of the file that has one, takes the shared settings from that view, as a
 /// node that has joined does (join_command.hpp).
 
-#include <understudy/config.hpp>
+#include <understudy/app.hpp>
 
+#include "apps/cli/commands/common.hpp"
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/posix/live_disk.hpp"
 
 namespace understudy {
 
+/// Returns what a configuration file of `application` may contain.
+config_schema config_language_of(const app& application);
+/// Returns the language for the start of a node, which also refuses incompatible stored types.
+config_schema node_language_of(const app& application, const run_options& options);
+
 /// Returns the configuration for the `local` nodes of `file`. With `asks_peers`, a single local
 /// node first asks the other nodes for the newest view, for about 3 s at most.
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
-                                           const local_nodes& local, bool asks_peers);
+                                           const local_nodes& local, bool asks_peers,
+                                           const warning_sink& warn = print_warning);
 
 /// Returns the newest view that the member `own` can obtain before its start, with its offline
 /// repair. `stored` is the view in `storage`.

@@ -7,6 +7,7 @@
 #include "runtime/users/user_table.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

@@ -165,8 +165,7 @@ void client_io::on_data(const caf::io::new_data_msg& message) {
   auto* client = clients_.find(message.handle);
   if (client == nullptr) return;
   const bool has_login = !server_.requires_login(client->protocol.client_session());
-  const auto data =
-      client->socket.receive({message.buf.data(), message.buf.size()}, decrypted_, has_login);
+  const auto data = client->socket.receive(understudy::bytes_of(message), decrypted_, has_login);
   if (!data) return evict(*client, client->socket.tls()->error().c_str());
   auto& overhead = client->tls_overhead_bytes;
   overhead = has_login ? 0 : overhead + std::ssize(message.buf) - std::ssize(*data);

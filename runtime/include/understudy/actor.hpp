@@ -22,6 +22,7 @@
 #include "runtime/ports/log_sink.hpp"       // IWYU pragma: export
 #include "runtime/ports/ports.hpp"          // IWYU pragma: export
 #include "runtime/ports/random.hpp"         // IWYU pragma: export
+#include "runtime/ports/time.hpp"           // IWYU pragma: export
 
 #include <functional>
 #include <map>

@@ -15,6 +15,7 @@
 #include "runtime/entity/handler_table.hpp"
 #include "runtime/service/outcome.hpp"  // IWYU pragma: export
 
+#include <coroutine>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -22,9 +23,28 @@
 
 namespace understudy {
 
+/// The return type of a coroutine that awaits calls, and whose end nobody awaits. The coroutine
+/// starts at once. An exception that leaves it has the effect of an exception from a callback. If
+/// the calling actor terminates, the suspended coroutine is destroyed.
+struct coroutine {
+  /// @internal The promise type that C++ requires.
+  struct promise_type {
+    /// @internal Creates the result.
+    coroutine get_return_object() { return {}; }
+    /// @internal Starts at once.
+    std::suspend_never initial_suspend() noexcept { return {}; }
+    /// @internal Frees the frame at the end.
+    std::suspend_never final_suspend() noexcept { return {}; }
+    /// @internal Returns nothing.
+    void return_void() {}
+    /// @internal Passes the exception to the function that has started or resumed the coroutine.
+    void unhandled_exception() { throw; }
+  };
+};
+
 /// A handle to the future outcome of one call: done, rejected (certainly not executed), unknown,
 /// or accepted (still open). All copies refer to the same call, and the call continues if all
-/// copies are destroyed.
+/// copies are destroyed. A coroutine can `co_await` the handle.
 template <class Reply>
 class call_result {
  public:
@@ -94,6 +114,19 @@ class call_result {
     return *this;
   }
 
+  /// @internal With the next two functions, makes `co_await` return this handle once the call has
+  ///   completed. The coroutine resumes where a callback of then() would run, and replaces that
+  ///   callback.
+  bool await_ready() const { return completed(); }
+  /// @internal See await_ready().
+  template <class Promise>
+  bool await_suspend(std::coroutine_handle<Promise> suspended) const {
+    return detail::resume_on_completion(state_, suspended,
+                                        std::is_same_v<Promise, coroutine::promise_type>);
+  }
+  /// @internal See await_ready().
+  call_result await_resume() const { return *this; }
+
  private:
   const call_outcome& result() const { return state_->result(); }
 
@@ -160,8 +193,8 @@ class caller {
   /// @param fill a function `fill(Request::Builder)` that writes the request.
   /// @param options the consistency and durability options. Ignored for a plain actor.
   template <class Request, class T, class Fill = detail::no_fill>
-  call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill = {},
-                                                 const submit_options& options = {}) {
+  call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill,
+                                                 const submit_options& options) {
     static_assert(T::kind_of_receiver != detail::receiver_kind::effect,
                   "only an entity can send to an effect");
     static_assert(detail::receives<T, Request>,
@@ -169,12 +202,22 @@ class caller {
     return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()}, fill,
                                                         options);
   }
+  /// Like the previous function, with the default options. A default argument would not do, because
+  /// GCC 12 destroys it wrongly in a `co_await` expression.
+  template <class Request, class T, class Fill = detail::no_fill>
+  call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill = {}) {
+    return call<Request>(to, std::move(fill), submit_options{});
+  }
   /// Sends a `Request` to a record-level handler of a service with any number of
   /// partitions. The parameters are as for the other overload.
   template <class Request, class Reply, class Fill = detail::no_fill>
-  call_result<Reply> call(const service_ref& to, Fill fill = {},
-                          const submit_options& options = {}) {
+  call_result<Reply> call(const service_ref& to, Fill fill, const submit_options& options) {
     return start<Request, Reply>({nullptr, to.name}, fill, options);
+  }
+  /// Like the previous function, with the default options.
+  template <class Request, class Reply, class Fill = detail::no_fill>
+  call_result<Reply> call(const service_ref& to, Fill fill = {}) {
+    return start<Request, Reply>({nullptr, to.name}, fill, {});
   }
 
   /// Waits again, up to the request timeout, for the reply to a call that was accepted(). Any node
@@ -186,25 +229,37 @@ class caller {
   /// @param on_behalf_of the submit_options::on_behalf_of of that call.
   template <class Request, class T>
   call_result<detail::reply_of<T, Request>> resume(const ref<T>& to, std::string id,
-                                                   std::optional<principal> on_behalf_of = {}) {
+                                                   const std::optional<principal>& on_behalf_of) {
     static_assert(
         T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
         "resume() needs an entity that lists this request in `requests` or `messages`");
     using reply = detail::reply_of<T, Request>;
     auto request = make_request<Request, reply>({typeid(T).name(), to.key()}, detail::no_fill{});
-    request.options.on_behalf_of = std::move(on_behalf_of);
+    request.options.on_behalf_of = on_behalf_of;
     request.resume = std::move(id);
     return call_result<reply>{transport().start_call(std::move(request))};
   }
 
+  /// Like the previous function, for a call that was made for no end user.
+  template <class Request, class T>
+  call_result<detail::reply_of<T, Request>> resume(const ref<T>& to, std::string id) {
+    return resume<Request>(to, std::move(id), std::nullopt);
+  }
+
   /// Reads the state of an entity. See call_result::exists().
   template <class T>
-  call_result<typename T::state_type> read(const ref<T>& from, submit_options options = {}) {
+  call_result<typename T::state_type> read(const ref<T>& from, const submit_options& options) {
     using state = typename T::state_type;
-    options.read_only = true;
-    return call_result<state>{transport().start_call({.to = {typeid(T).name(), from.key()},
-                                                      .reply = capnp::Schema::from<state>(),
-                                                      .options = options})};
+    detail::call_request request{.to = {typeid(T).name(), from.key()},
+                                 .reply = capnp::Schema::from<state>(),
+                                 .options = options};
+    request.options.read_only = true;
+    return call_result<state>{transport().start_call(std::move(request))};
+  }
+  /// Like the previous function, with the default options.
+  template <class T>
+  call_result<typename T::state_type> read(const ref<T>& from) {
+    return read(from, submit_options{});
   }
 
   /// Calls `f` with the committed state of an entity: first with the current state, and then after

@@ -205,6 +205,8 @@ struct cluster_config {
   std::vector<node_config> nodes;
   /// The additional names that the nodes accept in the `Host` header of an HTTP request.
   std::vector<std::string> http_hosts = {};
+  /// The origins, such as "https://shop.example.com", whose pages may call the services (CORS).
+  std::vector<std::string> http_origins = {};
   /// The settings for moving replicas between nodes.
   move_config moves = {};
   /// All settings above apart from the nodes, as TOML text.

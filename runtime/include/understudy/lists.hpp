@@ -15,6 +15,7 @@
 #include <capnp/message.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <memory>
 #include <type_traits>
 #include <utility>

@@ -62,6 +62,10 @@ class ref {
 
 /// The address of a service with record-level handlers.
 struct service_ref {
+  /// Refers to the service `service`. An aggregate would be destroyed twice by GCC 12 in a
+  /// `co_await` expression.
+  explicit service_ref(std::string service) : name(std::move(service)) {}
+
   /// The name of the service.
   std::string name;
 };

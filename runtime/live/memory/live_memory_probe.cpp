@@ -69,7 +69,26 @@ class live_memory_probe final : public memory_probe {
   bool is_scarce_ = false;
 };
 
+class record_memory_probe final : public memory_probe {
+ public:
+  explicit record_memory_probe(std::uint64_t limit) : limit_(limit) {}
+
+  memory_sample sample() override {
+    constexpr std::uint64_t empty_node_bytes = 32u << 20;
+    const auto records = record_memory_bytes();
+    const auto used = empty_node_bytes + records;
+    return {limit_, used, used, records};
+  }
+
+ private:
+  const std::uint64_t limit_;
+};
+
 }  // namespace
+
+std::shared_ptr<memory_probe> make_record_memory_probe(std::uint64_t limit) {
+  return std::make_shared<record_memory_probe>(limit);
+}
 
 std::uint64_t available_memory() {
   const auto machine = pages_to_bytes(static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)));

@@ -27,4 +27,8 @@ std::uint64_t node_memory_limit(std::uint64_t configured, std::uint64_t availabl
 std::shared_ptr<memory_probe> make_live_memory_probe(std::uint64_t limit,
                                                      std::size_t process_nodes);
 
+/// Returns a probe for a node that shares its process with another program. The resident size says
+/// nothing about such a node, so the probe counts the records and a fixed size for the rest.
+std::shared_ptr<memory_probe> make_record_memory_probe(std::uint64_t limit);
+
 }  // namespace understudy

@@ -81,7 +81,9 @@ std::string timestamped_line(const log_style& style, severity level, std::string
   using std::chrono::milliseconds;
   const auto now = std::chrono::system_clock::now();
   const auto ms = std::chrono::duration_cast<milliseconds>(now.time_since_epoch()).count() % 1000;
-  const auto local = fmt::localtime(std::chrono::system_clock::to_time_t(now));
+  const auto seconds = std::chrono::system_clock::to_time_t(now);
+  std::tm local{};
+  ::localtime_r(&seconds, &local);
   const auto text = without_audit_prefix(format_log_line(style, level, summary, fields));
   if (style.json) {
     const auto utc_offset = local.tm_gmtoff / 60;
@@ -99,10 +101,11 @@ std::string timestamped_line(const log_style& style, severity level, std::string
 live_log_sink::live_log_sink(log_style style, const std::string& audit_file,
                              std::shared_ptr<metrics> registry)
     : style_(std::move(style)),
-      output_(line_output::shared([line_style = style_](std::uint64_t count) {
-        return timestamped_line(line_style, severity::warning, "log_lines_dropped",
-                                {{"lines", count}});
-      })),
+      output_(style_.on_line ? nullptr
+                             : line_output::shared([line_style = style_](std::uint64_t count) {
+                                 return timestamped_line(line_style, severity::warning,
+                                                         "log_lines_dropped", {{"lines", count}});
+                               })),
       registry_(std::move(registry)) {
   if (registry_)
     lost_audit_lines_ = registry_->make_counter("understudy_audit_lines_lost_total",
@@ -124,10 +127,13 @@ void live_log_sink::open_audit_file(const std::string& path) {
 
 void live_log_sink::write_audit_line(std::string_view text) {
   auto line = without_audit_prefix(printable(text), 1);
+  if (!audit_output_) return style_.on_line(severity::event, line);
   // The registry owns the counter. The line must not keep its own output alive.
   auto on_lost = [style = style_, output = std::weak_ptr{output_}, registry = registry_,
                   counter = lost_audit_lines_, rest = line.substr(audit_prefix.size())]() mutable {
     counter.add();
+    if (style.on_line)
+      style.on_line(severity::warning, text_line("audit_line_lost", {{"line", rest}}));
     if (const auto errors = output.lock())
       errors->write(
           line_output::stream::err,
@@ -139,8 +145,12 @@ void live_log_sink::write_audit_line(std::string_view text) {
 void live_log_sink::write(severity level, std::string_view summary,
                           std::initializer_list<log_field> fields) {
   if (level < style_.min_severity) return;
+  const bool is_audit = level == severity::event && fields.size() == 1 &&
+                        fields.begin()->name == "event" && fields.begin()->value == "audit";
+  if (style_.on_line && !is_audit)
+    return style_.on_line(level, without_audit_prefix(text_line(summary, fields)));
   if (level == severity::event) {
-    if (fields.size() == 1 && fields.begin()->name == "event" && fields.begin()->value == "audit")
+    if (is_audit)
       write_audit_line(summary);
     else
       output_->write(line_output::stream::out, without_audit_prefix(printable(summary)) + '\n');

@@ -11,6 +11,7 @@
 #include "runtime/metrics.hpp"
 #include "runtime/ports/log_sink.hpp"
 
+#include <functional>
 #include <memory>
 
 namespace understudy {
@@ -21,6 +22,8 @@ struct log_style {
   bool json = false;
   severity min_severity = severity::info;  ///< Records with a lower severity are discarded.
   std::string node;                        ///< The node name that appears in every log record.
+  /// If set, receives each record as one line of text without a time, and nothing is printed.
+  std::function<void(severity, const std::string&)> on_line = {};
 };
 
 class live_log_sink final : public log_sink {

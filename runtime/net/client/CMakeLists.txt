@@ -1,4 +1,4 @@
-# The client for programs outside the cluster. Must not link RocksDB or any library of actors/.
+# The client for programs outside the cluster. Must link neither CAF nor any other library of a node.
 file(GLOB client_sources CONFIGURE_DEPENDS *.cpp)
-understudy_library(client SOURCES ${client_sources} LINK understudy::runtime
-                   LINK_PRIVATE understudy::json understudy::live CapnProto::kj-http Threads::Threads)
+understudy_library(client SOURCES ${client_sources} LINK understudy::core
+                   LINK_PRIVATE CapnProto::kj-http tomlplusplus::tomlplusplus)

@@ -4,6 +4,7 @@
 #include "runtime/json/json.hpp"
 #include "runtime/net/client/watch_runner.hpp"
 #include "runtime/net/http/kj_support.hpp"
+#include "runtime/posix/quiet_thread.hpp"
 
 #include <csignal>
 #include <sys/eventfd.h>
@@ -29,14 +30,6 @@ std::string random_idempotency_key() {
   if (::getentropy(bits, sizeof bits) != 0)
     throw std::system_error{errno, std::generic_category(), "getentropy"};
   return std::to_string(bits[0]) + "-" + std::to_string(bits[1]);
-}
-
-/// Leaves the asynchronous signals to the program's own threads.
-void block_asynchronous_signals() {
-  sigset_t blocked;
-  ::sigfillset(&blocked);
-  for (const int fault : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV}) ::sigdelset(&blocked, fault);
-  ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
 }
 
 /// Ends the event loop with the exception of a task. The runners handle all expected errors.
@@ -79,7 +72,7 @@ client_thread::client_thread(cluster_access access)
 }
 
 void client_thread::start() {
-  thread_ = std::thread{[self = shared_from_this()] { self->run(); }};
+  thread_ = start_thread_without_signals([self = shared_from_this()] { self->run(); });
 }
 
 void client_thread::stop() {
@@ -144,7 +137,6 @@ void client_thread::wake() const {
 
 void client_thread::run() {
   running_client = this;
-  block_asynchronous_signals();
   try {
     run_event_loop();
   } catch (const kj::Exception& e) {

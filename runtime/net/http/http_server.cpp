@@ -40,13 +40,18 @@ struct http_settings {
     return node && node->current_users() ? node->users.get() : nullptr;
   }
   /// Returns the reason for rejecting a request that another web site may have sent, or "".
-  std::string check_site(const http_request& request) const {
-    if (auto reason = check_origin(request.headers); !reason.empty()) return reason;
+  std::string check_site(const http_request& request, bool has_allowed_origin) const {
+    if (auto reason = check_origin(request.headers); !reason.empty() && !has_allowed_origin)
+      return reason;
     if (uses_tls() || is_open_to_all(request) || check_host(request.headers, names).empty())
       return {};
     return check_host(request.headers, node && node->settings
                                            ? node->settings->current()->parsed.http_hosts
                                            : names);
+  }
+  http_headers cors_headers_for(const http_request& request) const {
+    if (!node || !node->settings || !request.headers.contains("Origin")) return {};
+    return cors_headers(request, node->settings->current()->parsed.http_origins);
   }
   bool uses_tls() const { return node && node->certificates; }
   /// Returns the bound on the request bodies that are being read or wait for a response.
@@ -524,10 +529,13 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     request_ = {method == kj::HttpMethod::POST ? "POST" : "GET", "", "", {}, copy_headers(headers)};
     if (!decode_target(target, request_))
       return channel_.fail(http_error(400, "the URL is malformed"));
+    cors_ = settings_.cors_headers_for(request_);
+    // A preflight has no login, and so must not keep its connection.
+    if (method == kj::HttpMethod::OPTIONS) return channel_.fail(preflight_response(cors_));
     request_.peer = identity_.peer;
     request_.client = identity_.certificate;
     if (const auto* users = settings_.users())
-      if (auto refusal = log_in(*users)) return channel_.fail(std::move(refusal));
+      if (auto refusal = log_in(*users)) return channel_.fail(with_cors(std::move(*refusal)));
     if (!has_logged_in()) channel_.end_after_request();
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
@@ -562,6 +570,11 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     }
     reading_ = table_.reading;
     return std::nullopt;
+  }
+
+  http_response with_cors(http_response response) const {
+    response.headers.insert(cors_.begin(), cors_.end());
+    return response;
   }
 
   /// Returns false if the node has users and the client has sent only a probe so far.
@@ -610,7 +623,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   void call_handler() {
     auto request = std::move(request_);
     const http_reply reply{settings_.mailbox, exchange_};
-    if (const auto reason = settings_.check_site(request); !reason.empty())
+    if (const auto reason = settings_.check_site(request, !cors_.empty()); !reason.empty())
       return reply.send(http_error(403, reason));
     if (is_body_discarded_)
       return reply.send(
@@ -692,7 +705,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       return changed.then([this, &out] { return await_response(out); });
     }
     const bool is_complete = exchange_->state == phase::responded;
-    auto response = std::move(exchange_->response);
+    auto response = with_cors(std::move(exchange_->response));
     lock.unlock();
     // The channel copies the body.
     enter(entry_->state == table_.streaming ? table_.streaming : table_.responding,
@@ -784,6 +797,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::HttpServer server_;
   kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
   http_request request_;
+  http_headers cors_;  ///< The CORS headers for the response to the current request.
   bool is_head_ = false;
   bool is_body_discarded_ = false;  ///< True if the current request's body has found no room.
   std::string outgoing_;            ///< The part of the response body that is being written.

@@ -29,11 +29,12 @@
 /// connections and of the streams (user_shares), and gets status 503 beyond that share.
 ///
 /// To block requests that another web site sends through an operator's browser, the server responds
-/// with status 403 in two cases. In the first, the Origin header differs from the Host header. In
-/// the second, the Host header is not one of this server's names (DNS rebinding). IP addresses and
-/// names without a dot always count as this server's names. A GET of /healthz or /readyz is
-/// served under any name, because load balancers use their own names. With TLS, the
-/// second case does not apply, because the client checks the name against the certificate.
+/// with status 403 in two cases. In the first, the Origin header differs from the Host header, and
+/// `http_origins` does not allow the request. In the second, the Host header is not one of this
+/// server's names (DNS rebinding). IP addresses and names without a dot always count as this
+/// server's names. A GET of /healthz or /readyz is served under any name, because load balancers
+/// use their own names. With TLS, the second case does not apply, because the client checks the
+/// name against the certificate.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

@@ -42,6 +42,32 @@ std::string check_origin(const http_headers& headers) {
   return {};
 }
 
+http_headers cors_headers(const http_request& request, const std::vector<std::string>& origins) {
+  const auto origin = request.headers.find("Origin");
+  if (origin == request.headers.end() || std::ranges::count(origins, origin->second) == 0 ||
+      !(is_service_request(request) || request.path == "/api/v1/services"))
+    return {};
+  return {{"Access-Control-Allow-Origin", origin->second},
+          {"Access-Control-Expose-Headers",
+           "ETag, Location, Understudy-Age-Ms, Understudy-Index, Understudy-User"},
+          {"Vary", "Origin"}};
+}
+
+http_response preflight_response(http_headers headers) {
+  if (headers.empty()) {
+    auto refusal = http_error(
+        405,
+        "OPTIONS is only for the paths of services, from an origin in http_origins of [cluster]");
+    refusal.headers.emplace("Allow", "GET, HEAD, POST");
+    return refusal;
+  }
+  headers.insert({{"Access-Control-Allow-Methods", "GET, POST"},
+                  {"Access-Control-Allow-Headers",
+                   "Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Prefer"},
+                  {"Access-Control-Max-Age", "600"}});
+  return {.body = "{}", .headers = std::move(headers)};
+}
+
 std::string check_host(const http_headers& headers, const std::vector<std::string>& names) {
   const auto host = host_without_port(host_header_of(headers));
   // Names without a dot, as localhost, are not in the public DNS. Without a Host it is no browser.

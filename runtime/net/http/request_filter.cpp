@@ -113,7 +113,7 @@ void request_filter::check_request_line(std::string_view line) {
       std::ranges::any_of(line, is_control_character))
     return reject(400, "the request line is not valid HTTP/1.1");
   if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is supported");
-  if (method != "GET" && method != "HEAD" && method != "POST")
+  if (method != "GET" && method != "HEAD" && method != "POST" && method != "OPTIONS")
     return reject(405, "only GET, HEAD and POST are supported");
   if (!is_valid_target(line.substr(0, target_end).substr(method.size() + 1)))
     return reject(400, "the URL is malformed");

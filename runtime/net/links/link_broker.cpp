@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/caf/counted_broker.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
@@ -159,7 +160,7 @@ link_connection_ptr link_broker::find_connection(std::int64_t descriptor) const 
 void link_broker::on_data(const caf::io::new_data_msg& message) {
   const auto connection = find_connection(message.handle.id());
   if (!connection || message.buf.empty()) return;
-  const std::string_view bytes{message.buf.data(), message.buf.size()};
+  const auto bytes = understudy::bytes_of(message);
   const bool is_first =
       !std::exchange(connection->has_received, true) && connection->peer == nullptr;
   if (!connection->tls) {

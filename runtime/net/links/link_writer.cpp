@@ -38,7 +38,7 @@ bool link_writer::write(caf::io::abstract_broker& broker, link_connection& link)
     written += accepted;
     if (accepted < chunk.size()) {
       const auto handle = caf::io::connection_handle::from_int(link.descriptor);
-      broker.wr_buf(handle).assign(chunk.data() + accepted, chunk.data() + chunk.size());
+      broker.write(handle, chunk.size() - accepted, chunk.data() + accepted);
       blocked_ = true;
       broker.flush(handle);
       return false;

@@ -9,6 +9,7 @@
 #include "runtime/node/former_member.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace understudy {
 

@@ -97,11 +97,15 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
   auto listener = std::make_shared<flush_listener>();
   options.create_if_missing = options.error_if_exists = create;
   options.listeners = {listener};
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> opened;
+#else
   rocksdb::DB* opened = nullptr;
+#endif
   const auto outcome = rocksdb::DB::Open(options, path, &opened);
   if (!outcome.ok()) return to_failure(outcome, path);
   std::shared_ptr<database> instance{new database{path, std::move(listener)}};
-  instance->db_.reset(opened);
+  instance->db_ = std::unique_ptr<rocksdb::DB>{std::move(opened)};
   return instance;
 }
 

@@ -8,9 +8,9 @@
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_random.hpp"
+#include "tests/support/caf_config.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/actor_system_config.hpp>
 #include <caf/send.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -194,7 +194,7 @@ struct AdminApi : testing::Test {
       : request_timeout(timeout) {}
 
   const std::chrono::milliseconds request_timeout;
-  caf::actor_system_config config;
+  understudy::test::caf_config config;
   caf::actor_system system{config};
   std::shared_ptr<understudy::node_status_table> members =
       std::make_shared<understudy::node_status_table>();

@@ -1,8 +1,8 @@
 // Tests the output of the commands that need no running node: `call --help` and `losses`.
 #include <understudy/app.hpp>
 
-#include "apps/cli/commands/name_waiter.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "apps/cli/host/name_waiter.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/posix/live_disk.hpp"

@@ -8,8 +8,8 @@
 #include "runtime/posix/live_disk.hpp"
 #include "tests/bench/log/append_cost.hpp"
 #include "tests/bench/log/log_load.hpp"
+#include "tests/support/caf_config.hpp"
 
-#include <caf/actor_system_config.hpp>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -86,7 +86,7 @@ class bench {
     return {.failed = true};
   }
 
-  struct one_thread : caf::actor_system_config {
+  struct one_thread : understudy::test::caf_config {
     one_thread() { set("scheduler.max-threads", std::size_t{1}); }
   };
 

@@ -131,7 +131,7 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
 TEST(ConfigError, ReportsTheFirstUnknownKeyOfATable) {
   EXPECT_EQ(parse_error_of("[cluster]\nzz = 1\naa = 2\n"),
             "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure, existing, "
-            "users, anonymous or http_hosts");
+            "users, anonymous, http_hosts or http_origins");
 }
 
 TEST(ConfigError, ReportsWrongTypes) {

@@ -2,9 +2,9 @@
 // processes.
 #include "runtime/caf/task.hpp"
 #include "runtime/live/probes/live_prober.hpp"
+#include "tests/support/caf_config.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -47,7 +47,7 @@ struct Prober : testing::Test {
     return request;
   }
 
-  caf::actor_system_config config;
+  understudy::test::caf_config config;
   caf::actor_system system{config};
   caf::actor receiver;
   std::unique_ptr<live_prober> prober = std::make_unique<live_prober>();

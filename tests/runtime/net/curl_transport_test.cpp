@@ -167,7 +167,8 @@ TEST_F(EffectHttp, RefusesACertificateOfAnUnknownAuthority) {
       one_connection_server::send(socket, outgoing);
     }
   }};
-  EXPECT_THAT(error_of({.url = "https://" + untrusted.address}), HasSubstr("certificate problem"));
+  EXPECT_THAT(error_of({.url = "https://" + untrusted.address}),
+              HasSubstr("local issuer certificate"));
 }
 
 }  // namespace

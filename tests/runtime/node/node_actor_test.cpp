@@ -233,7 +233,7 @@ TEST_F(NodeActor, ExitsWithExceptionTextAndUnregisters) {
   deliver<message::Leave>([](auto) {});
   world.run();
   ASSERT_TRUE(exit_reason);
-  EXPECT_THAT(world.system().render(*exit_reason), testing::HasSubstr("bye"));
+  EXPECT_THAT(exit_reason_text(world.system(), *exit_reason), testing::HasSubstr("bye"));
   EXPECT_EQ(world.log().matching("actor_failed").size(), 1u);
   EXPECT_FALSE(world.node()->registry->find(node_key));
   EXPECT_FALSE(deliver<message::Hello>([](auto) {}));

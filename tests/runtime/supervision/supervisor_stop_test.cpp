@@ -151,7 +151,7 @@ TEST_F(SupervisorStop, EscalatesWhenRestartIntensityIsExceeded) {
   EXPECT_EQ(take_trace(), "-a~b-b");
   ASSERT_TRUE(exit_reason);
   EXPECT_TRUE(*exit_reason);
-  EXPECT_THAT(world.system().render(*exit_reason), testing::HasSubstr("the last straw"));
+  EXPECT_THAT(exit_reason_text(world.system(), *exit_reason), testing::HasSubstr("the last straw"));
   const auto events = world.log().matching(severity::event);
   ASSERT_EQ(events.size(), 1u);
   EXPECT_THAT(events[0].message,

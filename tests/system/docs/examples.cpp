@@ -2,6 +2,7 @@
 // this file against the installed package. Nothing links or runs it.
 #include <understudy/app.hpp>
 #include <understudy/client.hpp>
+#include <understudy/embedded.hpp>
 
 #include "apps/counter/counter.hpp"
 
@@ -184,3 +185,26 @@ understudy::service echo() {
 }
 
 }  // namespace stateless_examples
+
+// docs/write/embedding.md
+void embed_a_node(const understudy::ref<counter>& visitors) {
+  using namespace std::chrono_literals;
+  // clang-format off
+  understudy::embedded_node node{counter_service,
+                                 {.config_file = "counter.toml",
+                                  .name = "a",
+                                  .records_crashes = true,
+                                  .on_log = [](auto, auto& line) { std::clog << line << '\n'; },
+                                  .on_failure = [](auto&) { std::quick_exit(1); }}};
+  if (auto ready = node.wait_until_ready(30s); !ready) std::clog << ready.error().text << '\n';
+
+  const understudy::submit_options as_ann{.on_behalf_of = understudy::principal{"ann"}};
+  auto added = node.call<Add>(visitors, [](auto add) { add.setAmount(1); }, as_ann).wait();
+  node.stop();
+  // clang-format on
+}
+
+understudy::coroutine show_total(understudy::caller& cluster, std::string key) {
+  const auto total = co_await cluster.read(understudy::ref<counter>{key});
+  if (total.done()) std::cout << total.reply().getValue() << '\n';
+}

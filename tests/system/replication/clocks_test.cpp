@@ -11,6 +11,7 @@
 #include <chrono>
 #include <fcntl.h>
 #include <fstream>
+#include <linux/sched.h>
 #include <map>
 #include <string>
 #include <unistd.h>

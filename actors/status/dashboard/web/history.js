@@ -21,6 +21,7 @@ function periodOf({requests}) {
 }
 
 function drawChart(id, type, datasets, period, yAxis, formatValue) {
+  if (!window.Chart) return byId(id)?.parentElement.replaceWith(h("p.soft", "No chart: the program was built with UNDERSTUDY_CHARTS=OFF."));
   const step = period.end - period.start > 120e3 ? 60e3 : period.end - period.start > 40e3 ? 20e3 : 10e3;
   const ticks = [];
   const labelMs = (period.end - period.start) * 30 / Math.max(100, byId("timeline").clientWidth - AXIS_WIDTH);  // Half of a label's width.

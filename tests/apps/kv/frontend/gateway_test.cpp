@@ -5,9 +5,9 @@
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_random.hpp"
 #include "tests/apps/kv/frontend/fake_replica.hpp"
+#include "tests/support/caf_config.hpp"
 
 #include <caf/actor_system.hpp>
-#include <caf/actor_system_config.hpp>
 #include <caf/send.hpp>
 #include <gtest/gtest.h>
 
@@ -71,7 +71,7 @@ class Gateway : public testing::Test {
     return context;
   }
 
-  caf::actor_system_config config_;
+  understudy::test::caf_config config_;
   caf::actor_system system_{config_};
   understudy::node_ptr node_ = make_node();
   caf::actor replica_ = system_.spawn<fake_replica>(node_, script_);

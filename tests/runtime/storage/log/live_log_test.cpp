@@ -3,6 +3,7 @@
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "runtime/storage/log/change_log.hpp"
+#include "tests/support/caf_config.hpp"
 
 #include <caf/all.hpp>
 #include <gtest/gtest.h>
@@ -103,7 +104,7 @@ class LiveLog : public testing::Test {
   }
 
   std::string directory_;
-  caf::actor_system_config config_;
+  understudy::test::caf_config config_;
   caf::actor_system system_{config_};
   std::shared_ptr<live_disk> disk_;
   std::shared_ptr<executor> jobs_ = std::make_shared<live_executor>();

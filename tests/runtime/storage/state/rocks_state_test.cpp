@@ -236,9 +236,13 @@ TEST_F(RocksState, RejectsNewerFormats) {
   ASSERT_TRUE(state->persistence()->flush_and_wait());
   state.reset();
   const auto path = home_.path() + "/" + state_directory(place_, number);
-  rocksdb::DB* raw = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open({}, path, &raw).ok());
-  const std::unique_ptr<rocksdb::DB> database{raw};
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> opened;
+#else
+  rocksdb::DB* opened = nullptr;
+#endif
+  ASSERT_TRUE(rocksdb::DB::Open({}, path, &opened).ok());
+  const std::unique_ptr<rocksdb::DB> database{std::move(opened)};
   std::string about;
   ASSERT_TRUE(database->Get({}, rocksdb::Slice{rocks::metadata_key}, &about).ok());
   about[0] = 2;

@@ -1,4 +1,4 @@
-#include "apps/cli/commands/name_waiter.hpp"
+#include "apps/cli/host/name_waiter.hpp"
 
 #include "actors/http/admin_responses.hpp"
 #include "runtime/config/node_endpoints.hpp"
@@ -60,7 +60,8 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
 }
 
 status name_waiter::check(const awaited_name& name) const {
-  const auto resolved = resolve_addresses(name.address, name.label, shutdown_.signal_descriptor());
+  const auto resolved =
+      resolve_addresses(name.address, name.label, shutdown_.owner().request_descriptor());
   if (!resolved) return resolved.error();
   if (!name.is_local) return done{};
   if (const auto warning = loopback_warning(name.label, name.address, *resolved))
@@ -85,7 +86,7 @@ result<bool> name_waiter::wait_for(const awaited_name& name) {
     if (error != reason_) {
       log_->write(severity::event,
                   node_.name + " waits up to " + std::to_string(wait_max.count()) + " s: " + error);
-      shutdown_.notifier().report_waiting(error);
+      shutdown_.owner().on_waiting(error);
       std::lock_guard lock{mutex_};
       reason_ = error;
     }

@@ -1,17 +1,18 @@
+#include "apps/cli/host/node_runner.hpp"
+
 #include "actors/cluster/metadata_group.hpp"
 #include "actors/http/admin_api.hpp"
+#include "actors/http/openapi.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/name_waiter.hpp"
-#include "apps/cli/commands/node_assembly.hpp"
-#include "apps/cli/commands/shutdown_coordinator.hpp"
+#include "apps/cli/host/name_waiter.hpp"
+#include "apps/cli/host/shutdown_coordinator.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
-#include "runtime/live/output/line_output.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/net/join/join_client.hpp"
@@ -19,9 +20,9 @@
 #include "runtime/posix/socket.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <deque>
-#include <fcntl.h>
 #include <filesystem>
 #include <map>
 #include <unistd.h>
@@ -42,6 +43,7 @@ class app_assembly final : public node_assembly {
   // its own port, so the supervisor would otherwise keep retrying an error that only the operator
   // can fix.
   status open_sockets(live_node_options& options) override {
+    if (auto supported = validate_build(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
     for (const auto& [key, address] : local_.frontends)
       if (auto available = listen_on_all(address, key); !available) return available.error();
@@ -77,6 +79,9 @@ class app_assembly final : public node_assembly {
     };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
                                            config_.services, add_status);
+    api->add_page(std::string{openapi_path},
+                  {200, openapi_document(application_.name, application_.version,
+                                         callable_services(application_))});
     for (const auto& [path, file] : application_.pages)
       api->add_page(path, {200,
                            file.body,
@@ -101,7 +106,11 @@ class app_assembly final : public node_assembly {
       const auto* settings = config_.find_service(each.name());
       demand.partitions += settings != nullptr ? settings->partitions : 1;
     }
-    const auto budget = plan_descriptors(descriptor_limit(), demand);
+    const auto& embedding = options_.embedding;
+    const auto budget =
+        plan_descriptors(embedding ? embedding->descriptors_max : descriptor_limit(), demand);
+    if (!budget && embedding)
+      return failure{errc::invalid_config, "descriptors_max is too small: " + budget.error().text};
     if (!budget) return budget.error();
     set_process_descriptor_budget(*budget);
 
@@ -110,8 +119,9 @@ class app_assembly final : public node_assembly {
     const auto sharing_nodes = is_in_cluster_command ? config_.nodes.size() : process_nodes;
     const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes) /
                        options_.processes;
-    options.memory =
-        std::make_shared<memory_limit>(local_.name, make_live_memory_probe(limit, process_nodes));
+    options.memory = std::make_shared<memory_limit>(
+        local_.name,
+        embedding ? make_record_memory_probe(limit) : make_live_memory_probe(limit, process_nodes));
     return done{};
   }
 
@@ -155,11 +165,11 @@ void prepare_new_start(const node_context& node, const cluster_config& started) 
 /// Starts the nodes of this process and runs until all nodes have exited.
 class node_runner {
  public:
-  node_runner(const assembly_factory& assemble, const cluster_config& config,
+  node_runner(node_owner& owner, const assembly_factory& assemble, const cluster_config& config,
               const run_options& options)
-      : assemble_(assemble), config_(config), options_(options), shutdown_(options.ready_fd >= 0) {}
+      : assemble_(assemble), config_(config), options_(options), shutdown_(owner) {}
 
-  /// Opens the resources of `node`. Returns false if a signal has cancelled the start.
+  /// Opens the resources of `node`. Returns false if the owner has cancelled the start.
   result<bool> prepare(const node_config& node);
   int run();
 
@@ -170,8 +180,8 @@ class node_runner {
   const assembly_factory& assemble_;
   const cluster_config& config_;
   const run_options& options_;
-  shutdown_coordinator shutdown_;  // Must be constructed before any thread starts.
-  live_system system_;
+  shutdown_coordinator shutdown_;
+  live_system system_{!options_.embedding};
   std::shared_ptr<local_network> local_ = std::make_shared<local_network>();
   std::deque<running_node> nodes_;
 };
@@ -180,13 +190,17 @@ result<bool> node_runner::prepare(const node_config& node) {
   running_node n;
   n.assembly = assemble_(node);
   live_node_options options;
-  options.style = {options_.log.json, options_.log.level, node.name};
+  options.style = {options_.log.json, options_.log.level, node.name, options_.log.on_line};
+  if (const auto& embedding = options_.embedding) {
+    options.on_stall = embedding->on_stall;
+    options.records_crashes = embedding->records_crashes;
+  }
   if (options_.node.empty()) options.local = local_;
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());
   if (!resolved || !*resolved) return resolved;
   if (!options.local && config_.nodes.size() == 1) {
-    const auto found = find_grown_cluster(config_, node, shutdown_.signal_descriptor());
+    const auto found = find_grown_cluster(config_, node, shutdown_.owner().request_descriptor());
     if (!found) return found.error();
     if (shutdown_.is_cancelled_within({})) return false;
   }
@@ -242,18 +256,31 @@ bool node_runner::all_up() {
     }
     all = all && n.up;
   }
-  if (!all) return false;
-  shutdown_.notifier().report_ready();
-  if (options_.ready_fd < 0) return true;
-  line_output::shared({})->flush();  // The launcher must see the log lines before the ready byte.
-  [[maybe_unused]] auto written = write(options_.ready_fd, "1", 1);
-  // The number stays taken, because the program may start again with the same arguments.
-  const owned_socket null{::open("/dev/null", O_WRONLY | O_CLOEXEC)};
-  ::dup2(null.get(), options_.ready_fd);
-  return true;
+  if (all) shutdown_.owner().on_up();
+  return all;
 }
 
 }  // namespace
+
+result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
+                            const cluster_config& config, const run_options& options) {
+  node_runner runner{owner, assemble, config, options};
+  for (const auto& node : config.nodes) {
+    if (!options.node.empty() && node.name != options.node) continue;
+    const auto prepared = runner.prepare(node);
+    if (!prepared)
+      return failure{prepared.error().code, "node " + node.name + ": " + prepared.error().text};
+    if (!*prepared) return exit_ok;
+  }
+  return runner.run();
+}
+
+assembly_factory assemble_app(const app_factory& make_app, const cluster_config& config,
+                              const run_options& options) {
+  return [&](const node_config& node) {
+    return std::make_unique<app_assembly>(make_app(), config, node, options);
+  };
+}
 
 int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
                         const run_options& options) {
@@ -267,22 +294,14 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
                          " need one process per network interface; run without --processes");
   if (options.processes > 1 && config.find_node(options.node)->is_witness)
     return usage_error("a witness stores no records and needs one process; omit --processes");
-  node_runner runner{assemble, config, options};
-  for (const auto& node : config.nodes) {
-    if (!options.node.empty() && node.name != options.node) continue;
-    const auto prepared = runner.prepare(node);
-    if (!prepared) return report_failure("node " + node.name + ": " + prepared.error().text);
-    if (!*prepared) return exit_ok;
-  }
-  return runner.run();
+  process_owner owner{options.ready_fd};
+  const auto code = run_owned_nodes(owner, assemble, config, options);
+  return code ? *code : report_failure(code.error().text);
 }
 
 int run_nodes(const app_factory& make_app, const cluster_config& config,
               const run_options& options) {
-  const auto assemble = [&](const node_config& node) {
-    return std::make_unique<app_assembly>(make_app(), config, node, options);
-  };
-  return run_assembled_nodes(assemble, config, options);
+  return run_assembled_nodes(assemble_app(make_app, config, options), config, options);
 }
 
 }  // namespace understudy

@@ -1,4 +1,4 @@
-#include "apps/cli/commands/shutdown_coordinator.hpp"
+#include "apps/cli/host/shutdown_coordinator.hpp"
 
 #include "apps/cli/commands/commands.hpp"
 
@@ -50,27 +50,24 @@ void shutdown_coordinator::add(node_ptr node, const caf::actor& root) {
 }
 
 bool shutdown_coordinator::is_cancelled_within(std::chrono::milliseconds delay) {
-  pollfd pending{signals_.fd(), POLLIN, 0};
+  pollfd pending{owner_.request_descriptor(), POLLIN, 0};
   (void)poll(&pending, 1, static_cast<int>(delay.count()));
-  while (const auto received = signals_.next())
-    if (received->requests_shutdown) {
-      notifier_.report_stopping();
-      return true;
-    }
-  return false;
+  if (!owner_.take_stop_request([](const std::string&) {})) return false;
+  owner_.on_stopping();
+  return true;
 }
 
 int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
   if (is_starting) timer_.arm(ready_poll_interval);
   while (!all_exited()) {
-    std::vector<pollfd> fds{{signals_.fd(), POLLIN, 0},
+    std::vector<pollfd> fds{{owner_.request_descriptor(), POLLIN, 0},
                             {timer_.fd(), POLLIN, 0},
                             {stopping_ ? -1 : restart_requested_->fd(), POLLIN, 0}};
     for (const auto& watched : nodes_)
       if (!watched->exit_reason()) fds.push_back({watched->exited.fd(), POLLIN, 0});
     if (poll(fds.data(), fds.size(), -1) < 0 && errno != EINTR)
       throw std::system_error{errno, std::generic_category(), "poll"};
-    while (auto received = signals_.next()) on_signal(*received);
+    take_stop_request();
     if (fds[2].revents != 0 && !stopping_) {
       restarting_ = true;
       stop_all(caf::exit_reason::user_shutdown);
@@ -82,34 +79,29 @@ int shutdown_coordinator::wait(const std::function<bool()>& is_starting) {
       timer_.arm(ready_poll_interval);
   }
   nodes_.clear();  // The actor handles must not outlive the actor system.
-  if (restarting_ && !signalled_) return start_again_code;
+  if (restarting_ && !is_stop_requested_) return start_again_code;
   return failed_ ? exit_failed : exit_ok;
 }
 
-void shutdown_coordinator::on_signal(const received_signal& received) {
-  if (!received.requests_shutdown) {
-    for (const auto& watched : nodes_)
-      watched->log(severity::event, ignored_signal_text(received.number));
-    return;
-  }
-  if (stopping_ && launched_) return;
-  if (stopping_ && second_signal_timer_.expired()) std::_Exit(exit_failed);
-  if (std::exchange(signalled_, true)) return;
-  second_signal_timer_.arm(second_signal_delay);
+void shutdown_coordinator::take_stop_request() {
+  const auto log = [this](const std::string& text) {
+    for (const auto& watched : nodes_) watched->log(severity::event, text);
+  };
+  if (!owner_.take_stop_request(log)) return;
+  is_stop_requested_ = true;
   for (const auto& watched : nodes_)
     watched->log(severity::event, watched->node->name + " is shutting down");
   stop_all(caf::exit_reason::user_shutdown);
 }
 
 void shutdown_coordinator::on_timer() {
-  // The actors did not exit even after being killed, so waiting longer is pointless.
-  if (std::exchange(killing_, true)) std::_Exit(exit_failed);
+  if (std::exchange(killing_, true)) return owner_.on_stuck();
   failed_ = true;
   stop_all(caf::exit_reason::kill);
 }
 
 void shutdown_coordinator::stop_all(caf::exit_reason reason) {
-  if (!std::exchange(stopping_, true) && !restarting_) notifier_.report_stopping();
+  if (!std::exchange(stopping_, true) && !restarting_) owner_.on_stopping();
   timer_.arm(shutdown_timeout);
   for (const auto& watched : nodes_)
     if (!watched->exit_reason()) caf::anon_send_exit(watched->root, reason);
@@ -121,10 +113,10 @@ bool shutdown_coordinator::all_exited() {
     const auto reason = watched->exit_reason();
     exited = exited && reason.has_value();
     if (!reason || stopping_) continue;
-    const auto& details = reason->context();
-    const auto text = details.match_elements<std::string>() ? details.get_as<std::string>(0)
-                                                            : caf::to_string(*reason);
+    const bool has_text = *reason && reason->context().match_elements<std::string>();
+    const auto text = has_text ? reason->context().get_as<std::string>(0) : caf::to_string(*reason);
     watched->log(severity::event, "node " + watched->node->name + " failed permanently: " + text);
+    owner_.on_failure(text);
     failed_ = true;
     stop_all(caf::exit_reason::user_shutdown);
   }

@@ -5,7 +5,7 @@
 /// to the IP address of the previous container. Meanwhile, the waiter serves the admin port:
 /// /healthz succeeds, and every other path responds with status 503 and the reason.
 
-#include "apps/cli/commands/shutdown_coordinator.hpp"
+#include "apps/cli/host/shutdown_coordinator.hpp"
 #include "runtime/live/live_system.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/net/http/http_server.hpp"

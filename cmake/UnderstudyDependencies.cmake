@@ -1,0 +1,52 @@
+# Finds the libraries that Understudy links. The build and the installed package both include this file, after setting
+# UNDERSTUDY_NODE and the options for the optional parts.
+
+# Defines the imported target understudy::NAME for a library that not every system describes in a CMake package.
+function(understudy_find_library name header library advice)
+  find_path(UNDERSTUDY_${name}_INCLUDE_DIR ${header})
+  find_library(UNDERSTUDY_${name}_LIBRARY ${library})
+  if(NOT UNDERSTUDY_${name}_INCLUDE_DIR OR NOT UNDERSTUDY_${name}_LIBRARY)
+    message(FATAL_ERROR "lib${library} is missing; ${advice}")
+  endif()
+  if(NOT TARGET understudy::${name})
+    add_library(understudy::${name} UNKNOWN IMPORTED)
+    set_target_properties(understudy::${name} PROPERTIES IMPORTED_LOCATION ${UNDERSTUDY_${name}_LIBRARY}
+                          INTERFACE_INCLUDE_DIRECTORIES ${UNDERSTUDY_${name}_INCLUDE_DIR})
+  endif()
+endfunction()
+
+# CapnProto's package checks for libatomic with the C compiler, which a C++-only project has not enabled. The check can
+# be skipped because C++ compilers ship with libatomic.
+if(NOT CMAKE_C_COMPILER_LOADED)
+  set(FOUND_LIBATOMIC TRUE)
+endif()
+find_package(Threads REQUIRED)
+find_package(CapnProto REQUIRED)
+if(CapnProto_VERSION VERSION_LESS 0.9)
+  message(FATAL_ERROR "Cap'n Proto ${CapnProto_VERSION} is too old; install 0.9 or later")
+elseif(CapnProto_VERSION VERSION_LESS 1 AND CMAKE_CXX_COMPILER_ID MATCHES Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+  message(FATAL_ERROR "clang 16 and later reject the headers of Cap'n Proto ${CapnProto_VERSION}; use GCC, or Cap'n Proto 1")
+endif()
+find_package(fmt 9 REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
+find_package(tomlplusplus REQUIRED)
+understudy_find_library(xxhash xxhash.h xxhash "install it")
+if(NOT UNDERSTUDY_NODE)
+  return()
+endif()
+
+find_package(CAF REQUIRED MODULE)
+find_package(prometheus-cpp REQUIRED)
+if(UNDERSTUDY_ROCKSDB)
+  understudy_find_library(rocksdb rocksdb/db.h rocksdb "install it, or build with UNDERSTUDY_ROCKSDB=OFF")
+endif()
+if(UNDERSTUDY_DNS)
+  understudy_find_library(ldns ldns/ldns.h ldns "install it, or build with UNDERSTUDY_DNS=OFF")
+endif()
+if(UNDERSTUDY_VIRTUAL_ADDRESSES)
+  find_package(PkgConfig REQUIRED)
+  pkg_check_modules(NLROUTE QUIET IMPORTED_TARGET libnl-route-3.0)
+  if(NOT NLROUTE_FOUND)
+    message(FATAL_ERROR "libnl-route-3 is missing; install it, or build with UNDERSTUDY_VIRTUAL_ADDRESSES=OFF")
+  endif()
+endif()

@@ -1,0 +1,27 @@
+#pragma once
+/// Starts threads that leave the signals to the program that hosts them.
+
+#include <kj/common.h>
+#include <pthread.h>
+
+#include <csignal>
+#include <thread>
+#include <utility>
+
+namespace understudy {
+
+/// Runs `f` on a new thread that blocks all signals except those of program faults. The threads
+/// that it starts inherit the mask. A write then returns an error instead of raising SIGPIPE or
+/// SIGXFSZ.
+template <class F>
+std::thread start_thread_without_signals(F f) {
+  sigset_t blocked;
+  sigset_t previous;
+  ::sigfillset(&blocked);
+  for (const int fault : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV}) ::sigdelset(&blocked, fault);
+  ::pthread_sigmask(SIG_BLOCK, &blocked, &previous);
+  const auto restore = kj::defer([&] { ::pthread_sigmask(SIG_SETMASK, &previous, nullptr); });
+  return std::thread{std::move(f)};
+}
+
+}  // namespace understudy

@@ -86,8 +86,8 @@ check-deploy: package
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
 	@tests/system/deploy/check.py $(BUILD)
 
-# Tests of real processes mostly wait, so ctest runs one more test than there are cores.
-run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 1))
+# Tests of real processes mostly wait, so ctest runs two more tests than there are cores.
+run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 2))
 
 test: build
 	@$(run_tests)
@@ -127,24 +127,25 @@ mutants: deps
 	@tests/mutants/run.sh $(BUILD)-mutants
 
 bench: build
-	@cmake/install-packages.sh wrk
+	@cmake/install-packages.sh wrk python3-matplotlib
 	@cmake -S . -B $(BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(BUILD) -j $(JOBS)
 	@for program in $(BUILD)/bench/*; do echo "== $$program"; $$program || exit 1; done
 	@tests/bench/http/rate.sh $(BUILD)/bin
+	@tests/bench/entity/speed.py $(BUILD)
 	@tests/bench/processes/speedup.py $(BUILD)
 
 format: deps
 	@$(SOURCES) | xargs clang-format -i
 
 # clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC,
-# and the starter and the package test because they compile only against an installation. A source file includes its own
+# and the starter, race and the package test because they compile only against an installation. A source file includes its own
 # header first. The last command parses each other header of the product alone, with an arbitrary check, because
 # clang-tidy refuses to run without one.
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/bench/entity/race' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
 	@git ls-files '*.hpp' ':!apps/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
 	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
 

@@ -39,7 +39,7 @@ set(CPACK_DEBIAN_PROGRAMS_DESCRIPTION
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libunderstudy-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    capnproto libcaf-dev libcapnp-dev libcurl4 libfmt-dev libldns-dev libnl-route-3-dev librocksdb-dev libssl-dev
+    capnproto libcaf-dev libcapnp-dev libcurl4 libfmt-dev libldns-dev libmimalloc-dev libnl-route-3-dev librocksdb-dev libssl-dev
     libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev pkg-config prometheus-cpp-dev)
 list(JOIN CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", " CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS "ca-certificates, cmake, g++, libgtest-dev, make, ninja-build")

@@ -19,6 +19,9 @@ foreach(target IN LISTS client_targets node_targets)
   string(REGEX REPLACE "^us_" "" name ${target})
   set_target_properties(${target} PROPERTIES EXPORT_NAME ${name})
 endforeach()
+if(UNDERSTUDY_NODE)  # understudyConfig.cmake defines understudy::app, which adds the allocator.
+  set_target_properties(us_app PROPERTIES EXPORT_NAME embedded)
+endif()
 
 # Every other library links us_messages, so these options reach every program that uses the package.
 target_compile_options(us_messages INTERFACE "$<INSTALL_INTERFACE:${hardening_compile_options}>")

@@ -2,6 +2,13 @@ find_package(GTest REQUIRED)
 understudy_precompile(us_precompiled_for_tests ${common_headers} <gmock/gmock.h> <gtest/gtest.h>)
 target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
 
+# With these options, tests compile in little more than half the time. They run about as fast, because most of the
+# work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
+if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
+  set(test_compile_options -Og $<$<NOT:$<BOOL:${UNDERSTUDY_SANITIZE}>>:-g0>)
+endif()
+target_compile_options(us_precompiled_for_tests PRIVATE ${test_compile_options})
+
 # lld links a test program in a fifth of the time.
 find_program(LLD_PROGRAM ld.lld)
 if(LLD_PROGRAM)
@@ -35,11 +42,7 @@ function(understudy_test name)
   endif()
   understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
                         SOURCES ${sources} ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
-  # With these options, tests compile in little more than half the time. They run about as fast, because most of the
-  # work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
-  if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
-    target_compile_options(${name} PRIVATE -Og $<$<NOT:$<BOOL:${UNDERSTUDY_SANITIZE}>>:-g0>)
-  endif()
+  target_compile_options(${name} PRIVATE ${test_compile_options})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})
   understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} PROCESSORS ${arg_PROCESSORS} COMMAND ${name})
@@ -48,7 +51,7 @@ endfunction()
 # understudy_test_run(name LABEL label [COST s] [PROCESSORS n] [SOAK] [ENVIRONMENT variable=value] COMMAND program arguments...)
 # Registers a ctest test, such as a script or a further run of a test program.
 #   COST        The approximate running time of a long test, which ctest then starts early.
-#   PROCESSORS  The number of ctest's parallel jobs that the test occupies. `make test` runs one more job than there are
+#   PROCESSORS  The number of ctest's parallel jobs that the test occupies. `make test` runs two more jobs than there are
 #               cores, so give 2 to a test that keeps several cores busy or that watches short timeouts. Needs COST.
 #   SOAK        Skips the test except in `make soak`. `program` must then be a path.
 function(understudy_test_run name)

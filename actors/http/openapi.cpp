@@ -33,7 +33,7 @@ constexpr std::string_view openapi_frame = R"json({
       "id": {"in": "query", "required": true, "description": "The id of an accepted request."},
       "prefix": {"in": "query", "description": "Selects the keys with this prefix."},
       "limit": {"in": "query", "schema": {"type": "integer", "minimum": 1, "maximum": 1000}},
-      "Idempotency-Key": {"in": "header", "description": "A retry with the same key is not executed again."},
+      "Idempotency-Key": {"in": "header", "description": "A retry with the same key is not executed again. Needs a replicated service."},
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
       "Prefer": {"in": "header", "description": "wait=SECONDS sets how long the node waits for a late reply."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
@@ -226,9 +226,9 @@ class openapi_writer {
       };
       auto& post = add_call(call, each.request, each.reply,
                             with_caller(each.has_responder ? names{"Prefer"} : names{}));
-      if (each.is_read_only)
-        add_watch(add_operation(call, "get", each.reply,
-                                with_caller({"request", "cursor", "reads", "after"})));
+      auto query = with_caller({"request", "reads", "after"});
+      if (each.request.findFieldByName("cursor") != nullptr) query.emplace_back("cursor");
+      if (each.is_read_only) add_watch(add_operation(call, "get", each.reply, query));
       if (!each.has_responder) continue;
       post["responses"]["202"] = {
           {"description", "The request is open. A GET of the Location waits for the reply."},
@@ -250,7 +250,8 @@ class openapi_writer {
 
   static void add_watch(openapi_node& operation) {
     operation["description"] =
-        "With Accept: text/event-stream, sends this reply as an event after each change.";
+        "With Accept: text/event-stream, sends this reply as an event after each change. A watch "
+        "takes neither `reads` nor `after`.";
   }
 
   openapi_node& add_operation(const std::string& path, const std::string& method,

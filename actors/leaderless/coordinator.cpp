@@ -141,7 +141,7 @@ class coordinator final : public node_actor {
     if (!waiting_.has_room(request.size()))
       return execute(next, {{message::Reason::OVERLOADED,
                              "too many requests are waiting for a read quorum, try again"}});
-    enqueue(std::move(next), request.size(), deadline);
+    queue_request(std::move(next), request.size(), deadline);
   }
 
   void set_levels(waiting_request& request, message::SubmitBatch::Reader batch) const {
@@ -157,11 +157,11 @@ class coordinator final : public node_actor {
       if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
       const auto levels =
           mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
-      enqueue({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
+      queue_request({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
     });
   }
 
-  void enqueue(waiting_request request, std::size_t bytes, time_point deadline) {
+  void queue_request(waiting_request request, std::size_t bytes, time_point deadline) {
     request.round = round_ + 1;
     if (try_execute(request, now() >= deadline)) return;
     waiting_.push(std::move(request), bytes, deadline);

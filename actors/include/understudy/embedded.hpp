@@ -1,12 +1,11 @@
 #pragma once
 /// A node inside a program that has its own `main()`, threads and signal handling. Link with
-/// `understudy::app`. docs/write/embedding.md is the guide, and apps/embedded is a sample.
+/// `understudy::embedded`. docs/write/embedding.md is the guide, and apps/embedded is a sample.
 ///
 /// @code
 ///   understudy::embedded_node node{counter_service, {.config_file = "counter.toml", .name = "a"}};
-///   if (auto ready = node.wait_until_ready(std::chrono::seconds{30}); !ready)
-///   warn(ready.error().text); auto total =
-///   node.call<Add>(understudy::ref<counter>{"visitors"}).wait();
+///   if (auto ready = node.wait_until_ready(30s); !ready) warn(ready.error().text);
+///   auto total = node.call<Add>(understudy::ref<counter>{"visitors"}).wait();
 /// @endcode
 
 #include <understudy/app.hpp>

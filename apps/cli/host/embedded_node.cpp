@@ -82,6 +82,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     if (calls->is_in_callback()) return;
     const std::lock_guard joining{join_mutex_};
     if (callback_thread_.joinable()) callback_thread_.join();
+    const std::lock_guard logging{log_mutex_};
+    is_log_closed_ = true;  // A stuck node outlives the objects to which on_log refers.
   }
 
   /// Lets the thread of the callbacks outlive a node that one of them has destroyed.
@@ -191,7 +193,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   void log(severity level, const std::string& line) try {
     const std::lock_guard lock{log_mutex_};
-    if (options_.on_log) options_.on_log(level, config_text_.without_path(line));
+    if (options_.on_log && !is_log_closed_) options_.on_log(level, config_text_.without_path(line));
   } catch (...) {  // The log is the only place for reporting such an exception.
   }
 
@@ -208,6 +210,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   const wakeup stop_requested_;
   bool is_stopping_ = false;  ///< Only the node's thread accesses this member.
   std::recursive_mutex log_mutex_;
+  bool is_log_closed_ = false;
 
   std::mutex mutex_;  ///< Guards the next five members.
   std::condition_variable changed_;

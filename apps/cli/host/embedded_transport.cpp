@@ -27,9 +27,6 @@ struct check_readiness {
 
 struct embedded_transport::program_watch {
   std::shared_ptr<detail::watch_state> state;
-  /// True while a value waits for the callback. The hub holds further values back, so a slow
-  /// callback needs no memory.
-  std::atomic<bool> is_delivering{false};
   std::shared_ptr<const watched_value> last_state = {};  ///< Only the callbacks access this member.
 };
 
@@ -43,21 +40,22 @@ class embedded_transport::program_subscription final : public subscription {
         host_lifetime_(std::move(host_lifetime)) {}
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
-    if (is_closed() || watch_->is_delivering.exchange(true)) return false;
+    if (is_closed() || is_delivering_->exchange(true)) return false;
     if (const auto& read = watch_->state->read;
         value->cursor)  // The next host continues from here.
       read.body->getRoot<capnp::DynamicStruct>(read.type).set("cursor",
                                                               capnp::Text::Reader{*value->cursor});
-    transport_->post_callback(
-        [transport = transport_, watch = watch_, value, resume = resume_watch{weak_from_this()}] {
-          const auto take_next = kj::defer([&] {
-            watch->is_delivering = false;
-            transport->post_to_host(local_message{resume});
-          });
-          if (!value->is_stale && !watch->state->read.body) watch->last_state = value;
-          watch->state->deliver((watch->last_state ? watch->last_state : value)->bytes,
-                                value->is_stale);
-        });
+    transport_->post_callback([transport = transport_, watch = watch_,
+                               is_delivering = is_delivering_, value,
+                               resume = resume_watch{weak_from_this()}] {
+      const auto take_next = kj::defer([&] {
+        *is_delivering = false;
+        transport->post_to_host(local_message{resume});
+      });
+      if (!value->is_stale && !watch->state->read.body) watch->last_state = value;
+      watch->state->deliver((watch->last_state ? watch->last_state : value)->bytes,
+                            value->is_stale);
+    });
     return true;
   }
   void end(const call_outcome& rejection) override {
@@ -71,6 +69,9 @@ class embedded_transport::program_subscription final : public subscription {
   std::shared_ptr<embedded_transport> transport_;
   std::shared_ptr<program_watch> watch_;
   std::weak_ptr<const bool> host_lifetime_;
+  /// True while a value waits for the callback. The hub holds further values back, so a slow
+  /// callback needs no memory.
+  std::shared_ptr<std::atomic<bool>> is_delivering_ = std::make_shared<std::atomic<bool>>(false);
 };
 
 class embedded_transport::host final : public node_actor {
@@ -183,8 +184,18 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
                     request.options.read_only, request.resume.value_or("")};
   const auto reject = [&](message::Reason reason, const std::string& text) {
-    state->complete(request.resume ? call_outcome::accepted(*request.resume)
-                                   : call_outcome{outcome_kind::rejected, reason, text});
+    auto complete = [state, result = request.resume
+                                         ? call_outcome::accepted(*request.resume)
+                                         : call_outcome{outcome_kind::rejected, reason, text}] {
+      state->complete(result);
+    };
+    // A callback that retries must return first, because its thread completes the other calls.
+    if (are_callbacks_ending_ || (callbacks_.size() >= embedded_calls_max && !is_in_callback())) {
+      complete();
+    } else {
+      callbacks_.emplace_back(std::move(complete));
+      has_callbacks_.notify_one();
+    }
     return state;
   };
   const std::lock_guard lock{mutex_};  // `state` has no callback yet, so reject() runs none.

@@ -457,6 +457,16 @@ std::optional<login> login_of(const user_table& table, const http_request& reque
   return header == request.headers.end() ? request.client : table.log_in_by_header(header->second);
 }
 
+/// A browser adds a cached password and a client certificate to the requests of any page, even
+/// without a preflight. A page of another origin therefore counts only with its own bearer token.
+void drop_ambient_login(http_request& request) {
+  request.client = {};
+  if (const auto header = request.headers.find("Authorization");
+      header != request.headers.end() &&
+      !equals_ignoring_case(header->second.substr(0, 7), "Bearer "))
+    request.headers.erase(header);
+}
+
 /// Sets `request.client`. Returns the response if the credentials are invalid, or if the client
 /// must log in.
 std::optional<http_response> authenticate(const user_directory& users, http_request& request) {
@@ -534,6 +544,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (method == kj::HttpMethod::OPTIONS) return channel_.fail(preflight_response(cors_));
     request_.peer = identity_.peer;
     request_.client = identity_.certificate;
+    if (!cors_.empty() && !check_origin(request_.headers).empty()) drop_ambient_login(request_);
     if (const auto* users = settings_.users())
       if (auto refusal = log_in(*users)) return channel_.fail(with_cors(std::move(*refusal)));
     if (!has_logged_in()) channel_.end_after_request();
@@ -730,11 +741,12 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
     if (table_.count(table_.streaming) >= table_.streams_max())
-      return channel_.fail(http_error(503, "this node has reached its limit of " +
-                                               std::to_string(table_.streams_max()) + " watches"));
+      return channel_.fail(
+          with_cors(http_error(503, "this node has reached its limit of " +
+                                        std::to_string(table_.streams_max()) + " watches")));
     if (const auto user = entry_->share)
       if (auto refusal = table_.claim_share(entry_, *user, role_, true))
-        return channel_.fail(std::move(refusal));
+        return channel_.fail(with_cors(std::move(*refusal)));
     table_.update(entry_, table_.streaming, 0);
     exchange_->on_change = [this] { on_exchange_changed(); };
     channel_.end_after_request();

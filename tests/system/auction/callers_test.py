@@ -4,6 +4,7 @@
 Usage: callers_test.py AUCTION_PROGRAM
 """
 
+import base64
 import os
 import pathlib
 import sys
@@ -18,7 +19,7 @@ def check(actual, expected, what):
         raise AssertionError(f"{what}: expected {expected!r}, got {actual!r}")
 
 
-with Cluster(sys.argv[1], 'profile = "lan"\nusers = "users.toml"\nanonymous = "write"\n[service.house]') as cluster:
+with Cluster(sys.argv[1], 'profile = "lan"\nusers = "users.toml"\nanonymous = "write"\nhttp_origins = ["http://shop.test"]\n[service.house]') as cluster:
     def run(words):
         return cluster.run(*words.split(), check=True)
 
@@ -54,6 +55,11 @@ with Cluster(sys.argv[1], 'profile = "lan"\nusers = "users.toml"\nanonymous = "w
     check((bid("web", 3, "bob", "k"), leader()), (DONE, "bob"), "the same key for another end user")
     check((bid("web", 2, "Žofie", "k"), leader()), (DONE, "bob"), "a retry")
     check(call("web", "bank:lot/Open", {"lastsMs": 1}, "admin"), REFUSED, "a key outside the prefix of the backend")
+
+    # A browser adds a cached password to the requests of any page.
+    for login, expected in (("Basic " + base64.b64encode(f"shop:{secrets['shop']}".encode()).decode(), 403), (f"Bearer {secrets['shop']}", 422)):
+        headers = {"Origin": "http://shop.test", "Authorization": login}
+        check(cluster.request("b", "POST", "/api/v1/services/house/auction/shop:lot/Bid", {"amount": 1}, headers)[0], expected, "another origin")
 
     os.environ["UNDERSTUDY_SECRET"] = secrets["web"]
     run('call --as eve --group vip auction shop:lot Bid {"amount":4}')

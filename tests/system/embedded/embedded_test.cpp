@@ -237,6 +237,24 @@ TEST_F(EmbeddedNode, AndItsPlainActorsAwaitCalls) {
   EXPECT_EQ(result.get_future().get(), "2 1 rejected");
 }
 
+TEST_F(EmbeddedNode, LetsACallbackRetryARejectedCall) {
+  const auto node = start_ready(options_of('a'));
+  std::promise<int> attempts;
+  std::function<void(int)> call = [&](int attempt) {
+    node->call<Item>(visits, [](auto item) { item.initPadding(1 << 20); })
+        .then([&, attempt](const auto& result) {
+          result.done() ? attempts.set_value(attempt) : call(attempt + 1);
+        });
+  };
+  node->call<Ask>(us::ref<desk>{"d"}, [](auto in) { in.setDelayMs(200); }).then([&](const auto&) {
+    // No call completes before this callback has returned.
+    for (int i = 0; i < 64; ++i)
+      node->call<Page>(us::ref<shelf>{"s"}, [](auto in) { in.initKey(1 << 20); });
+    call(1);
+  });
+  EXPECT_GT(attempts.get_future().get(), 1);
+}
+
 TEST_F(EmbeddedNode, ReportsAStalledHandlerAndCompletesThePendingCalls) {
   auto options = options_of('a', "a", "[timing]\nstall_timeout_ms = 6000");
   std::promise<std::string> failure;

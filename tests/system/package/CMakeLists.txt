@@ -10,11 +10,13 @@ endif()
 
 # Builds a project in each of the ways to add the library.
 if(NOT UNDERSTUDY_SANITIZE)
-  foreach(way find_package FetchContent add_subdirectory)
-    understudy_test_run(package_${way}_test LABEL unit COST 200
+  set(node_options SOAK)  # Compiles a whole node a second time.
+  foreach(way find_package FetchContent add_subdirectory node)
+    understudy_test_run(package_${way}_test LABEL unit COST 60 ${${way}_options}
                         COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
                                 -DCOMPILER=${CMAKE_CXX_COMPILER} "-DPREFIX_PATH=${CMAKE_PREFIX_PATH}"
                                 -P ${CMAKE_CURRENT_SOURCE_DIR}/ways_test.cmake)
   endforeach()
   set_tests_properties(package_find_package_test PROPERTIES FIXTURES_REQUIRED starter)
+  set_tests_properties(package_FetchContent_test package_add_subdirectory_test PROPERTIES RESOURCE_LOCK subproject)
 endif()

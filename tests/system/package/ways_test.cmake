@@ -1,6 +1,8 @@
-# Builds the project outside/ in the way WAY, runs its program, and lists the program's libraries. With add_subdirectory,
-# the program embeds a node without the optional parts. In the other ways, it is an outside client.
-set(work ${BUILD}/package/${WAY})
+# Builds the project outside/ in the way WAY, runs its program, and lists the program's libraries. With the way `node`,
+# the program embeds a node from a subproject without the optional parts. In the other ways, it is an outside client.
+# FetchContent and add_subdirectory share a build directory, so that the libraries are compiled once.
+string(REPLACE FetchContent add_subdirectory folder ${WAY})
+set(work ${BUILD}/package/${folder})
 file(MAKE_DIRECTORY ${work})
 
 function(run)
@@ -23,7 +25,7 @@ run(${CMAKE_COMMAND} -S ${SOURCE}/tests/system/package/outside -B . -G Ninja -DW
 run(${CMAKE_COMMAND} --build . -j 2)
 
 set(unwanted "rocksdb|ldns|libnl|mimalloc")
-if(WAY STREQUAL add_subdirectory)
+if(WAY STREQUAL node)
   file(REMOVE_RECURSE ${work}/data)
   run(python3 -B -c "import sys\nsys.path.append('${SOURCE}/tests/support')\nprint(__import__('cluster').free_port(), end='')")
   set(config "[cluster]\nname = 'site'\n[[node]]\nname = 'a'\naddress = '127.0.0.1:${output}'\ndata = 'data'\n")

@@ -108,6 +108,7 @@ struct Flow {
     isWaiting @4 :Bool;      # True after wait().
     hasSent @5 :Bool;
     mayHaveActed @6 :Bool;   # True once an answer was done or abandoned.
+    deadTimers @7 :UInt32;   # The number of the step's timers that are dead letters.
   }
 }
 
@@ -166,6 +167,7 @@ struct OutboxRequest {
   # A step of the relay, or an operator's action on a dead letter.
   partition @0 :UInt32;
   fetchCountMax @21 :UInt16 = 1024;  # fetchMessages: the maximum number of messages.
+  onlyReclaims @25 :Bool;  # fireTimers: runs only sweeps and expiries, which may use the reserves.
   union {
     rebuildIndex @1 :UInt64;
     # Scans the next chunk of records into the work index of the node with this incarnation.
@@ -219,6 +221,7 @@ struct OutboxReply {
   # node's budget for background work is exhausted.
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
   resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.
+  congestedJobs @10 :List(Data);  # fireTimers: the jobs that must wait for a backlog to shrink.
 }
 
 # -- Frames between nodes

@@ -216,7 +216,10 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
   if (!is_last && is_pending(id))
     client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
                                " failed and will be retried: " + ended->content.substr(0, 200),
-                           delay, {}, active_.at(id).sender, [this, id] { return is_pending(id); });
+                           delay, {}, active_.at(id).sender, [this, id] {
+                             return is_pending(id) ||
+                                    has_failing_effects(effect_destination(id.second));
+                           });
   client_.submit(
       id.first,
       [&](auto request) {
@@ -273,6 +276,16 @@ bool effect_runner::is_pending(const effect_id& id) const {
     const auto queue = work.effects.find(effect_destination(id.second));
     return queue != work.effects.end() && queue->second.contains(id.second);
   });
+}
+
+bool effect_runner::has_failing_effects(std::string_view destination) const {
+  const auto has_failed = [&](const partition_work& work) {
+    const auto queue = work.effects.find(destination);
+    return queue != work.effects.end() && queue->second.has_failed_items();
+  };
+  for (std::uint32_t partition = 0; partition < owner_.partitions; ++partition)
+    if (owner_.index.with(partition, has_failed)) return true;
+  return false;
 }
 
 /// Only the index that showed the effect can tell. A replica that has moved away or is reloading

@@ -72,6 +72,8 @@ class effect_runner {
   void release(const effect_id& id, duration delay);
   void postpone(const effect_id& id, duration delay);
   bool is_pending(const effect_id& id) const;
+  /// Returns true if a pending effect for `destination` has a committed failure.
+  bool has_failing_effects(std::string_view destination) const;
 
   node_actor& relay_;
   const hosted_service& owner_;

@@ -38,7 +38,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   fill(request);
   auto on_outcome =
       [this, on_reply = std::move(on_reply), group = service + '/' + std::to_string(partition),
-       is_scan = request.isRebuildIndex(),
+       is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
        kind = service + '/' + std::to_string(partition) + '/' +
               std::to_string(static_cast<int>(request.which()))](const call_outcome& result) {
         if (result.kind != outcome_kind::done) {
@@ -49,7 +49,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
             report_blocked(group + ": " + result.text, {}, kind);
           return on_reply(nullptr);
         }
-        forget_failures(kind);
+        if (!only_reclaims) forget_failures(kind);
         const outbox_reply reply{result.reply};
         for (const auto event : reply->getEvents())
           relay_.node().ports.log->write(severity::event, event.cStr());

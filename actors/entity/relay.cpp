@@ -2,6 +2,7 @@
 
 #include "actors/entity/effect_runner.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/entity/dispatcher.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -17,12 +18,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The minimum time between two passes over the work. Under load, messages collect during this time
-/// and share log entries.
-constexpr duration relay_pass_interval = 5ms;
+/// The longest time for which a pass waits for the steps of the previous pass.
+constexpr duration relay_pass_delay_max = 30ms;
+/// The time for which delivered messages stay in the outbox, so that one log entry erases many.
+constexpr duration relay_acknowledge_delay = 200ms;
 constexpr duration relay_retry_delay = 100ms;
 /// The time until the next attempt of a message or timer that must wait for an upgrade or a crash.
 constexpr duration relay_blocked_delay = 1s;
+constexpr std::int64_t congested_job_delay_ms = 20;
 constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
 constexpr std::uint64_t messages_per_fetch_min = 8;
@@ -31,6 +34,7 @@ constexpr std::uint64_t messages_per_fetch_max = 1024;
 /// One step that is in flight, or that waits for its retry.
 struct relay_step {
   bool is_running = false;
+  std::uint64_t pass = 0;  ///< The number of the pass that has started the step.
   time_point not_before{};
   /// For how long work has been due without any progress. Counts ticks, and so ignores pauses.
   std::chrono::seconds stuck_for{};
@@ -38,7 +42,8 @@ struct relay_step {
 
 struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
-  std::optional<std::pair<std::int64_t, std::uint64_t>> delivered;
+  std::optional<message_position> delivered;
+  bool is_acknowledging = false;
   /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
   /// messages is not copied again for each slice.
   std::uint64_t fetch_count = messages_per_fetch_max;
@@ -60,6 +65,10 @@ struct partition_progress {
   /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
   std::int64_t clock_lead_ms = 0;
   bool needs_clock = false;  ///< True if `clock_lead_ms` may be out of date.
+  bool is_acknowledgement_scheduled = false;
+  /// True after a failure to fire timers. A timer that adds data fails its whole request on a full
+  /// node, so the sweeps, which would free space, then get a request of their own.
+  bool only_reclaims = false;
   std::map<node_id, replica_readiness> replicas;
   relay_step scan;
   relay_step timers;
@@ -103,26 +112,30 @@ class relay final : public node_actor {
  private:
   // -- Scheduling
 
-  /// Schedules a pass at `time`, or as soon afterwards as the minimum interval allows.
+  /// Schedules a pass at `time`, or after the steps of the previous pass (Nagle's algorithm). An
+  /// idle relay thus starts at once. Under load, messages collect and share log entries.
   void wake_at(time_point time) {
-    time = std::max(time, last_pass_ + relay_pass_interval);
+    if (open_steps_ > 0) time = std::max(time, last_pass_ + relay_pass_delay_max);
     if (next_pass_ && *next_pass_ <= time) return;
     next_pass_ = time;
-    after(time - now(), [this, time] {
+    const auto run = [this, time] {
       if (next_pass_ == time) pass();
-    });
+    };
+    time <= now() ? defer(run) : after(time - now(), run);
   }
 
   /// Starts all work that is ready.
   void pass() {
     next_pass_.reset();
     last_pass_ = now();
+    ++pass_count_;
+    open_steps_ = 0;
     owner_.is_relay_waking = false;
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
-    ++first_partition_;  // Rotates, so that the partitions share the slots for effects.
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
-      const auto partition = (first_partition_ + i) % owner_.partitions;
+      // Rotates, so that the partitions share the slots for effects.
+      const auto partition = static_cast<std::uint32_t>((pass_count_ + i) % owner_.partitions);
       rebuild_index(partition);
       if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
           !update_driver(partition))
@@ -137,14 +150,20 @@ class relay final : public node_actor {
   /// for the time at which the step may start.
   bool try_start(relay_step& step) {
     if (step.is_running) return false;
-    if (now() < step.not_before) wake_at(step.not_before);
-    return step.is_running = now() >= step.not_before;
+    if (now() < step.not_before) {
+      wake_at(step.not_before);
+      return false;
+    }
+    step.pass = pass_count_;
+    ++open_steps_;
+    return step.is_running = true;
   }
 
   void end(relay_step& step, duration retry_delay) {
     step.is_running = false;
     step.not_before = now() + retry_delay;
-    wake_at(step.not_before);
+    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
+    wake_at(was_last ? now() : step.not_before);
   }
 
   /// Returns the delay after a postponed request. The delay is random, because otherwise the same
@@ -167,7 +186,9 @@ class relay final : public node_actor {
           has_stepped || std::abs(progress.clock_lead_ms) > relay_clock_tolerance_ms;
       const bool is_driving = update_driver(i);
       const bool has_due_timer = owner_.index.with(i, [&](const partition_work& work) {
-        if (work.has_pending_work()) query_replicas(i);
+        const auto has_declined = [](const auto& each) { return !each.second.is_serving; };
+        if (work.has_pending_work() || std::ranges::any_of(progress.replicas, has_declined))
+          query_replicas(i);
         std::erase_if(progress.channels, [&](const auto& each) {
           return !each.second.is_running && !work.channels.contains(each.first);
         });
@@ -229,6 +250,9 @@ class relay final : public node_actor {
     const bool is_leader = current.leader == node().id;
     if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
     progress.needs_clock = true;
+    owner_.index.with(partition, [&](partition_work& work) {
+      work.keeps_messages = is_leader && !mutant(bug::uncommitted_message_relayed);
+    });
     update_driver(partition);
     wake_at(now());
   }
@@ -284,12 +308,59 @@ class relay final : public node_actor {
   // -- Messages
 
   void start_channels(std::uint32_t partition) {
-    std::vector<std::string> names;
+    auto& channels = partitions_[partition].channels;
+    std::vector<std::pair<std::string, channel_backlog>> backlogs;
     owner_.index.with(partition, [&](const partition_work& work) {
-      for (const auto& [channel, backlog] : work.channels) names.push_back(channel);
+      backlogs.assign(work.channels.begin(), work.channels.end());
     });
-    for (const auto& channel : names)
-      if (try_start(partitions_[partition].channels[channel])) fetch_messages(partition, channel);
+    const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
+    for (const auto& [channel, backlog] : backlogs) {
+      auto& progress = channels[channel];
+      // Delivered messages count towards the outbox's limit, so a large backlog is erased at once.
+      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4;
+      if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
+      if ((may_acknowledge_later && progress.delivered == backlog.last) || !try_start(progress))
+        continue;
+      const auto messages =
+          owner_.index.next_messages(partition, channel, progress.delivered, progress.fetch_count,
+                                     node().entity_host->batch_bytes());
+      if (may_acknowledge_later && !messages.empty())
+        deliver(partition, channel, messages);
+      else
+        fetch_messages(partition, channel);
+    }
+  }
+
+  /// Erases the delivered messages of all channels of `partition` in one later log entry.
+  void schedule_acknowledgement(std::uint32_t partition) {
+    if (std::exchange(partitions_[partition].is_acknowledgement_scheduled, true)) return;
+    after(relay_acknowledge_delay, [this, partition] {
+      partitions_[partition].is_acknowledgement_scheduled = false;
+      for (const auto& [channel, progress] : partitions_[partition].channels)
+        if (progress.delivered && !progress.is_acknowledging) acknowledge(partition, channel);
+    });
+  }
+
+  void acknowledge(std::uint32_t partition, const std::string& channel) {
+    auto& progress = partitions_[partition].channels.at(channel);
+    progress.is_acknowledging = true;
+    const auto delivered = progress.delivered;
+    client_.submit(
+        partition,
+        [&](auto request) {
+          auto erased = request.initAcknowledge();
+          erased.setChannel(channel);
+          if (!delivered) return;
+          erased.getThrough().setCreatedMillis(delivered->created_ms);
+          erased.getThrough().setNumber(delivered->number);
+        },
+        [this, partition, channel, delivered](const outbox_reply* reply) {
+          const auto found = partitions_[partition].channels.find(channel);
+          if (found == partitions_[partition].channels.end()) return;
+          found->second.is_acknowledging = false;
+          if (reply && found->second.delivered == delivered) found->second.delivered.reset();
+          if (found->second.delivered) wake_at(now());
+        });
   }
 
   /// Erases the delivered messages and fetches the next ones. Both requests share a batch, so their
@@ -297,22 +368,7 @@ class relay final : public node_actor {
   void fetch_messages(std::uint32_t partition, const std::string& channel) {
     auto& progress = partitions_[partition].channels.at(channel);
     const auto delivered = progress.delivered;
-    if (delivered || owner_.is_multi_writer)
-      client_.submit(
-          partition,
-          [&](auto request) {
-            auto acknowledge = request.initAcknowledge();
-            acknowledge.setChannel(channel);
-            if (!delivered) return;
-            acknowledge.getThrough().setCreatedMillis(delivered->first);
-            acknowledge.getThrough().setNumber(delivered->second);
-          },
-          [this, partition, channel, delivered](const outbox_reply* reply) {
-            auto& channels = partitions_[partition].channels;
-            if (const auto found = channels.find(channel);
-                reply && found != channels.end() && found->second.delivered == delivered)
-              found->second.delivered.reset();
-          });
+    if (delivered || owner_.is_multi_writer) acknowledge(partition, channel);
     client_.fetch(
         partition,
         [&](auto request) {
@@ -324,17 +380,18 @@ class relay final : public node_actor {
           auto& fetching = partitions_[partition].channels.at(channel);
           // If erasing has failed, as on a full disk, the fetched messages are old.
           if (reply == nullptr || fetching.delivered) return end(fetching, relay_retry_delay);
-          if ((*reply)->getRecords().size() > 0)
-            return deliver(partition, channel, (*reply)->getRecords());
+          std::vector<capnp::Data::Reader> messages;
+          for (const auto each : (*reply)->getRecords()) messages.push_back(each);
+          if (!messages.empty()) return deliver(partition, channel, messages);
           end(fetching, had_delivered ? 0ms : relay_retry_delay);
         });
   }
 
   void deliver(std::uint32_t partition, const std::string& channel,
-               capnp::List<capnp::Data>::Reader messages) {
+               const std::vector<capnp::Data::Reader>& messages) {
     const auto to = channel_name::parse(channel);
     const auto first_number = stored_message(messages[0])->getNumber();
-    const stored_message last{messages[messages.size() - 1]};
+    const stored_message last{messages.back()};
     if (mutant(bug::message_erased_undelivered))
       partitions_[partition].channels.at(channel).delivered = {last->getCreatedMillis(),
                                                                last->getNumber()};
@@ -345,7 +402,7 @@ class relay final : public node_actor {
         [&](auto request) {
           auto delivery = request.initDeliver();
           delivery.setSource(channel_name{owner_.name(), partition, to.writer}.text());
-          delivery.setMessages(messages);
+          delivery.setMessages(kj::arrayPtr(messages.data(), messages.size()));
         },
         [this, partition, channel, first_number,
          last_number = last->getNumber()](const outbox_reply* reply) {
@@ -381,28 +438,34 @@ class relay final : public node_actor {
       const auto now_ms = local_ms + progress.clock_lead_ms;
       if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
         wake_at(now() + std::chrono::milliseconds{*next_ms - now_ms});
-      if ((*next_ms <= now_ms || progress.needs_clock) && try_start(progress.timers))
-        names = work.timers.due(now_ms, timers_per_request_max);
+      if ((*next_ms > now_ms && !progress.needs_clock) || !try_start(progress.timers)) return;
+      names = work.timers.due(now_ms, timers_per_request_max);
+      if (!progress.only_reclaims) return;
+      const auto jobs = work.timers.due_with_prefix(scheduled_name(section::job, "table/"), now_ms,
+                                                    timers_per_request_max);
+      names->insert(names->begin(), jobs.begin(), jobs.end());
     });
     if (!names) return;
     progress.needs_clock = false;
     client_.submit(
         partition,
         [&](auto request) {
+          request.setOnlyReclaims(progress.only_reclaims);
           auto listed = request.initFireTimers(static_cast<unsigned>(names->size()));
           for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of((*names)[i]));
         },
         [this, partition, local_ms](const outbox_reply* reply) {
           auto& fired = partitions_[partition];
           fired.needs_clock |= reply == nullptr;
+          const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
+          fired.only_reclaims = fired.only_reclaims ? has_fired : reply == nullptr;
           if (reply == nullptr) return end(fired.timers, relay_retry_delay);
-          const bool has_fired = (*reply)->getTotal() > 0;
           if (has_fired) fired.timers.stuck_for = {};
           // Without progress, the local index lags behind the replica that has executed the
           // request.
           end(fired.timers, (*reply)->getIsPostponed() ? postponed_delay()
                             : has_fired                ? 0ms
-                                                       : 2 * relay_pass_interval);
+                                                       : relay_retry_delay / 10);
           on_timers_fired(partition, **reply, local_ms);
         });
   }
@@ -417,6 +480,8 @@ class relay final : public node_actor {
     owner_.index.with(partition, [&](partition_work& work) {
       for (const auto waiting : reply.getRecords())
         work.timers.postpone(text_of(waiting), reply.getNowMillis() + relay_blocked_delay / 1ms);
+      for (const auto job : reply.getCongestedJobs())
+        work.timers.postpone(text_of(job), reply.getNowMillis() + congested_job_delay_ms);
     });
   }
 
@@ -489,8 +554,9 @@ class relay final : public node_actor {
   std::map<node_id, bool> is_alive_;
   std::set<work_type> exported_types_;  ///< The types that have gauges, which must return to 0.
   std::optional<time_point> next_pass_;
-  time_point last_pass_ = now() - relay_pass_interval;
-  std::uint32_t first_partition_ = 0;
+  time_point last_pass_;
+  std::uint64_t pass_count_ = 0;
+  std::size_t open_steps_ = 0;       ///< The running steps that the last pass has started.
   std::int64_t wall_offset_ms_ = 0;  ///< The wall time minus the monotonic time, at the last tick.
 };
 

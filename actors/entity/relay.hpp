@@ -9,12 +9,15 @@
 ///
 /// A channel has at most one batch in flight, so messages stay in order:
 ///
-///   1. sender:   acknowledge the previous batch, and fetch the oldest messages
+///   1. sender:   take the next messages from the work index, where the commit hook has left them
 ///   2. receiver: deliver, which handles the new messages and advances the inbox in one log entry
+///   3. sender:   acknowledge, which erases the messages of many batches at once
 ///
-/// Step 1 returns only committed messages, and step 2 waits for a quorum, whatever acknowledgement
-/// level the services have. Otherwise a failover could undo a message that has left, or undo the
-/// handling of a message that the sender has erased.
+/// If the index lacks the messages, as after a failover or with several writers, step 1
+/// acknowledges the previous batch and fetches the oldest messages. Step 1 returns only committed
+/// messages, and step 2 waits for a quorum, whatever acknowledgement level the services have.
+/// Otherwise a failover could undo a message that has left, or undo the handling of a message that
+/// the sender has erased.
 ///
 /// The receiver handles only as many messages as fit into one slice of time
 /// (background_budget.hpp), and the next batch starts with the rest. Timers are fired likewise.

@@ -147,6 +147,14 @@ bool ends_watch(const repeated_read& read, const call_outcome& result) {
           result.reason == message::Reason::MALFORMED);
 }
 
+/// Returns false for a failure that may concern only one read, such as an overload of its user or
+/// an unknown field in its request. One client must not make the watches of others stale.
+bool has_lost_contact(const call_outcome& result) {
+  using enum message::Reason;
+  return result.reason == NO_LEADER || result.reason == UNREACHABLE || result.reason == TIMED_OUT ||
+         result.reason == STOPPING;
+}
+
 class watch_hub final : public node_actor {
  public:
   using node_actor::node_actor;
@@ -261,7 +269,7 @@ class watch_hub final : public node_actor {
       const bool is_changed = std::exchange(record.is_changed, false);
       for (auto& [canonical, read] : record.reads) {
         read.is_dirty |= is_changed;
-        if (read.is_dirty && !read.is_busy && read.has_ready_watcher()) enqueue(read);
+        if (read.is_dirty && !read.is_busy && read.has_ready_watcher()) queue_read(read);
       }
       record.paused_until = now() + times(entity_pause_per_read, record.reads.size());
     });
@@ -279,7 +287,7 @@ class watch_hub final : public node_actor {
     });
   }
 
-  void enqueue(repeated_read& read) {
+  void queue_read(repeated_read& read) {
     read.is_busy = true;
     const auto invoke = read.invoke();
     auto& lane = lanes_[{read.record->owner->name(), read.record->partition,
@@ -354,8 +362,11 @@ class watch_hub final : public node_actor {
     auto& record = *read.record;
     ++read.reads_finished;
     const bool is_done = result.kind == outcome_kind::done;
-    const auto bytes = result.reply.size();
-    const auto notified = is_done ? publish(read, std::move(result)) : on_failure(read, result);
+    const auto value = std::make_shared<watched_value>(
+        watched_value{.bytes = std::move(result.reply), .index = result.index});
+    const auto notified = is_done ? publish(read, value) : on_failure(read, result);
+    // JSON can be far larger than the reply.
+    const auto bytes = std::max(value->bytes.size(), value->encoded ? value->encoded->size() : 0);
 
     // If another node has served the read, the local commit hook may never report a change.
     read.is_remote = record.local_read_count() == read.local_reads;
@@ -380,10 +391,8 @@ class watch_hub final : public node_actor {
 
   // -- Notifying. These functions return the number of notified watchers.
 
-  std::size_t publish(repeated_read& read, call_outcome result) {
+  std::size_t publish(repeated_read& read, const std::shared_ptr<watched_value>& value) {
     read.is_stale = false;
-    const auto value = std::make_shared<watched_value>(
-        watched_value{.bytes = std::move(result.reply), .index = result.index});
     const stored_record<capnp::AnyPointer> root{value->bytes};
     if (read.kind == read_kind::state && root->isNull()) value->bytes.clear();
     if (read.kind != read_kind::stream) return offer_to_all(read, value);
@@ -441,8 +450,7 @@ class watch_hub final : public node_actor {
       return 0;
     }
     const auto stale = std::make_shared<const watched_value>(watched_value{.is_stale = true});
-    // An overload may concern only the user of this read.
-    if (std::exchange(failed.is_stale, true) || result.reason == message::Reason::OVERLOADED)
+    if (std::exchange(failed.is_stale, true) || !has_lost_contact(result))
       return offer_to_all(failed, stale);
     for (auto& [id, record] : records_) {
       if (record.owner != failed.record->owner || record.partition != failed.record->partition)

@@ -116,11 +116,20 @@ class event_stream final : public subscription {
         value.cursor.value_or("").find_first_of(std::string_view{"\r\n\0", 3}) == std::string::npos,
         "the cursor has a line break");
     return (value.cursor ? "id: " + *value.cursor + "\n" : "") +
-           "data: " + (value.bytes.empty() ? "null" : struct_json(value.bytes, schema_)) + "\n\n";
+           "data: " + (value.bytes.empty() ? "null" : bounded_json(value.bytes)) + "\n\n";
   } catch (const kj::Exception& e) {
     return "event: failure\ndata: " +
            to_json(std::string{"the value has no JSON form: "} + e.getDescription().cStr()) +
            "\n\n";
+  }
+
+  /// Runs on the event loop, so the size is bounded.
+  std::string bounded_json(std::string_view bytes) const {
+    capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
+    auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(schema_), 8u << 20);
+    KJ_REQUIRE(json.has_value(),
+               "an event is limited to 8 MiB of JSON; watch a query with a smaller reply");
+    return std::move(*json);
   }
 
   decltype(node_context::registry) registry_;

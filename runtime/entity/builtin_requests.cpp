@@ -54,7 +54,9 @@ class outbox_step {
                             request.getAcknowledge().getThrough());
         break;
       case OutboxRequest::DELIVER: deliver(request.getDeliver()); break;
-      case OutboxRequest::FIRE_TIMERS: fire_timers(request.getFireTimers()); break;
+      case OutboxRequest::FIRE_TIMERS:
+        fire_timers(request.getFireTimers(), request.getOnlyReclaims());
+        break;
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
       case OutboxRequest::FINISH_EFFECT:
         dispatcher_.finish_effect(request.getFinishEffect());
@@ -185,14 +187,17 @@ class outbox_step {
   }
 
   /// Fires the timers and jobs that are due.
-  void fire_timers(capnp::List<capnp::Data>::Reader names) {
+  void fire_timers(capnp::List<capnp::Data>::Reader names, bool only_reclaims) {
     if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
     if (is_budget_exhausted()) return postpone();
     const background_slice slice{host_.background()};
     std::vector<record_bytes> waiting;
+    std::vector<capnp::Data::Reader> congested;
     for (const auto each : names) {
       if (must_yield(slice)) break;
-      const auto obstacle = dispatcher_.fire(text_of(each));
+      const auto obstacle = dispatcher_.fire(text_of(each), only_reclaims);
+      if (!obstacle && text_of(each).starts_with(scheduled_name(section::job, "")))
+        congested.push_back(each);
       if (!obstacle) continue;
       if (obstacle->empty()) {
         reply_.setTotal(reply_.getTotal() + 1);
@@ -202,6 +207,8 @@ class outbox_step {
       }
     }
     set_records(reply_, waiting);
+    if (!only_reclaims) reply_.setCongestedJobs(kj::arrayPtr(congested.data(), congested.size()));
+    if (reply_.getTotal() == 0) view_.read_only();
   }
 
   /// Returns one record per name, up to the size of a batch. A finished effect has an empty record.

@@ -202,7 +202,7 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
 }
 
 /// Erasing a timer and running its handler are one log entry.
-std::optional<std::string> dispatcher::fire(std::string_view scheduled) {
+std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
   const auto part = scheduled.starts_with(".j")   ? section::job
                     : scheduled.starts_with(".r") ? section::reply
                                                   : section::timer;
@@ -213,9 +213,13 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled) {
   const stored_message timer{bytes};
   if (timer->getDueMillis() > records_.now_ms() && !mutant(bug::timer_fires_early))
     return std::nullopt;
+  const bool is_sweep =
+      part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
+  if (only_reclaims && !is_sweep && part != section::reply) return std::nullopt;
   if (part == section::job) {
-    run_job(*this, name, *timer);
+    if (!run_job(*this, name, *timer)) return std::nullopt;
   } else if (part == section::reply) {
+    note_reclaiming();
     outbox_.erase(part, name);
   } else {
     const auto work = key_hash(
@@ -314,6 +318,8 @@ void dispatcher::add_dead_letter(work_id work, StoredMessage::Reader pending,
   // A replayed effect that fails again gets the same dead letter id.
   const auto id = outbox_.add_dead_letter(
       pending.hasEffectId() ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
+  if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
+    count_dead_timer(outbox_, pending);
   const auto subject = pending.getNumber() == 0
                            ? "a timer of "
                            : "a message from " + describe(pending.getSender()) + " to ";
@@ -426,8 +432,7 @@ void dispatcher::discard(StoredMessage::Reader letter) {
   if (letter.getWantsAnswer()) {
     if (!environment_.partition_of({letter.getSender().getService().cStr(), ""}, "")) return;
     fail(0, letter, parked_outcome, "an operator has discarded this work");
-  } else if (letter.getStep() != 0 && entity != nullptr && !entity->steps.empty() &&
-             reason_to_wait(0, letter).empty()) {
+  } else if (letter.getStep() != 0 && entity != nullptr && !entity->steps.empty()) {
     run_for_operator({entity}, letter);
   }
 }

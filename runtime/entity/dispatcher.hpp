@@ -36,13 +36,16 @@ class dispatcher {
   /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
   /// Fires the timer, runs the job or expires the reply whose scheduled_name() is `scheduled`.
-  /// @returns nullopt if it is not due, why it must wait, or an empty string if it has run.
-  std::optional<std::string> fire(std::string_view scheduled);
+  /// With `only_reclaims`, skips everything but sweeps and expiries.
+  /// @returns nullopt if it is not due, skipped or congested, why it must wait, or an empty string
+  ///   if it has run.
+  std::optional<std::string> fire(std::string_view scheduled, bool only_reclaims = false);
 
   /// Handles a dead letter again, or repeats its effect or its undo. Throws `rejected` if the
   /// handler throws.
   void replay(message::StoredMessage::Reader letter);
-  /// Lets the sender or the steps that wait for a dead letter continue without it.
+  /// Lets the sender or the steps that wait for a dead letter continue without it. Throws
+  /// `rejected` if the steps cannot run.
   void discard(message::StoredMessage::Reader letter);
 
   // These functions do nothing if the effect has already ended, so only the first outcome counts.

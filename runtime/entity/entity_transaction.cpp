@@ -111,6 +111,8 @@ void entity_transaction::run(const detail::handler_info* handler) {
     if (!input_.call && kind != work_kind::message)
       steps_->on_input(input_.pending.getStep(),
                        kind == work_kind::answer ? &run_.answer : nullptr);
+    if (!input_.call && kind == work_kind::timer && input_.pending.hasFailure())
+      steps_->on_dead_timer_resolved();
   }
   request_budget{environment_.limits().handler_bytes}.run([&] {
     if (handler != nullptr)
@@ -346,6 +348,8 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
           "the outbox of {} is full: {} bytes of messages are waiting for {}; try again later",
           group_name(environment_.service_name(), records_.records().partition()), backlog,
           staged.destination())};
+  if (input_.call && staged.table != 0)
+    check_room_for_fan_out(records_, staged.table, staged.body.size());
   return staged.body.size() + 3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
          message_overhead_bytes;
 }

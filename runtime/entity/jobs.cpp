@@ -17,8 +17,8 @@ using message::StoredMessage;
 
 /// The number of rows, entities or effects that one step visits.
 constexpr std::size_t job_step_items_max = 512;
-/// The delay of a job that waits for a backlog to shrink, and of one that waits for an upgrade.
-constexpr std::int64_t job_backlog_delay_ms = 20;
+constexpr std::size_t queued_fan_outs_max = 1000;
+/// The delay of a job that waits for an upgrade.
 constexpr std::int64_t job_blocked_delay_ms = 1000;
 constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
 constexpr std::string_view deadline_job_prefix = "effect/";
@@ -62,6 +62,16 @@ class job_step {
     job_ = copy_.getRoot<StoredMessage>().getJob();
   }
 
+  /// Returns false if the job's next message must wait. Storing a later due time instead would
+  /// write the job's whole message to the log again and again during an outage of the receiver.
+  bool can_send() {
+    if (job_.getKind() == Job::Kind::BROADCAST)
+      return job_.getIsFinished() || !is_congested(records_.records().partition().index);
+    if (job_.getKind() != Job::Kind::FAN_OUT) return true;
+    const auto first = next_rows(1);
+    return first.empty() || open_partition_of(first.front());
+  }
+
   void run() {
     switch (job_.getKind()) {
       case Job::Kind::SWEEP_TABLE: return sweep_table();
@@ -90,9 +100,11 @@ class job_step {
                                [&](auto job) { job.setDueMillis(records_.records().now_ms()); }));
   }
 
-  std::vector<std::string> next_rows() {
-    return records_.names(section::row, sortable_hex(job_.getTable()), cursor(),
-                          job_step_items_max);
+  std::vector<std::string> next_rows(std::size_t count_max = job_step_items_max) {
+    return records_.names(section::row, sortable_hex(job_.getTable()), cursor(), count_max);
+  }
+  static std::string_view key_of(std::string_view row) {
+    return row.substr(sortable_hex(0).size());
   }
 
   /// The cursor keeps RocksDB from reading the tombstones of the earlier steps again.
@@ -130,30 +142,31 @@ class job_step {
     job_.setSent(job_.getSent() + 1);
   }
 
+  /// Returns the partition of the receiver that `row` names, unless the partition is congested or
+  /// this node lacks its service.
+  std::optional<std::uint32_t> open_partition_of(std::string_view row) const {
+    const auto partition = environment_.partition_of(receiver(), key_of(row));
+    return partition && !is_congested(*partition) ? partition : std::nullopt;
+  }
+
   void fan_out() {
     const auto rows = next_rows();
     auto row = rows.begin();
-    std::optional<std::int64_t> delay_ms;
-    for (; row != rows.end(); ++row) {
-      const auto key = std::string_view{*row}.substr(sortable_hex(0).size());
-      const auto partition = environment_.partition_of(receiver(), key);
-      delay_ms = !partition                  ? std::optional{job_blocked_delay_ms}
-                 : is_congested(*partition)  ? std::optional{job_backlog_delay_ms}
-                 : handlers_.is_batch_full() ? std::optional{std::int64_t{0}}
-                                             : std::nullopt;
-      if (delay_ms) break;
-      send(*partition, key);  // The receiver makes a dead letter of a key that no entity can have.
+    for (; row != rows.end() && !handlers_.is_batch_full(); ++row) {
+      const auto partition = open_partition_of(*row);
+      if (!partition) break;
+      // The receiver makes a dead letter of a key that no entity can have.
+      send(*partition, key_of(*row));
     }
-    if (!delay_ms && rows.size() < job_step_items_max) return finish_table_job();
+    if (row == rows.end() && rows.size() < job_step_items_max) return finish_table_job();
     if (row != rows.begin()) job_.setAfter(data_of(*std::prev(row)));
-    continue_after(delay_ms.value_or(0));
+    continue_after(0);
   }
 
   /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
   void broadcast() {
     if (job_.getIsFinished()) return records_.erase(section::job, name_);
     const auto partition = records_.records().partition().index;
-    if (is_congested(partition)) return continue_after(job_backlog_delay_ms);
     const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
     const auto count = std::clamp(job_.getRatePerSecond() / 10, 1.0,
                                   static_cast<double>(std::min(fitting, job_step_items_max)));
@@ -202,6 +215,14 @@ void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_f
   queue_table_job(records, table, Job::Kind::FAN_OUT, fill);
 }
 
+void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes) {
+  const auto count_max = std::clamp<std::size_t>(
+      records.environment().limits().outbox_bytes / (body_bytes + 1), 1, queued_fan_outs_max);
+  if (records.names(section::job, table_job_prefix(table), "", count_max).size() == count_max)
+    throw overload_error{"the outbox of the table is full: " + std::to_string(count_max) +
+                         " fan-outs are waiting; try again later"};
+}
+
 void start_sweep(outbox& records, std::uint64_t table) {
   queue_table_job(records, table, Job::Kind::SWEEP_TABLE);
 }
@@ -242,8 +263,11 @@ std::string deadline_job_name(std::string_view effect) {
   return std::string{deadline_job_prefix}.append(effect);
 }
 
-void run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {
-  job_step{handlers, name, job}.run();
+bool run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {
+  job_step step{handlers, name, job};
+  if (!step.can_send()) return false;
+  step.run();
+  return true;
 }
 
 }  // namespace understudy::entities

@@ -23,6 +23,9 @@ class dispatcher;
 
 /// Queues a fan-out of the message that `fill` writes, whose receiver has no key.
 void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill);
+/// Throws overload_error if `table` has too many queued jobs for a further fan-out of a message of
+/// `body_bytes`.
+void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes);
 /// Queues the deletion of all rows of `table`.
 void start_sweep(outbox& records, std::uint64_t table);
 /// Starts to send the serialized message `body` to each entity of the type `entity`. Does nothing
@@ -35,7 +38,8 @@ void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t 
 std::string broadcast_job_name(std::string_view id);
 std::string deadline_job_name(std::string_view effect);
 
-/// Runs one step of the job `name`, which is due and whose record is `job`.
-void run_job(dispatcher& handlers, std::string_view name, message::StoredMessage::Reader job);
+/// Runs one step of the job `name`, which is due and whose record is `job`. Returns false, and
+/// changes nothing, if the job must wait for its receivers.
+bool run_job(dispatcher& handlers, std::string_view name, message::StoredMessage::Reader job);
 
 }  // namespace understudy::entities

@@ -17,6 +17,18 @@ std::string find_unknown_step(const detail::receiver_info& entity, message::Flow
   return {};
 }
 
+void count_dead_timer(outbox& records, message::StoredMessage::Reader timer) {
+  const auto entity = timer.getReceiver();
+  const auto owner = owner_name(entity.getName().cStr(), text_of(entity.getKey()));
+  const stored_record<message::EntitySummary> summary{records.get(section::summary, owner)};
+  if (!summary->hasFlow()) return;
+  small_message_builder copy;
+  copy.setRoot(*summary);
+  for (auto each : copy.getRoot<message::EntitySummary>().getFlow().getSteps())
+    if (each.getNumber() == timer.getStep()) each.setDeadTimers(each.getDeadTimers() + 1);
+  records.put(section::summary, owner, to_bytes(copy));
+}
+
 step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Reader stored,
                          outbox& records, step_work& work)
     : entity_(entity),
@@ -27,7 +39,8 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       failed_step_(stored.getFailedStep()) {
   for (const auto each : stored.getSteps())
     steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getAwaited(),
-                      each.getIsWaiting(), each.getHasSent(), each.getMayHaveActed()});
+                      each.getIsWaiting(), each.getHasSent(), each.getMayHaveActed(),
+                      each.getDeadTimers()});
 }
 
 void step_runner::write(message::Flow::Builder out) const {
@@ -45,6 +58,7 @@ void step_runner::write(message::Flow::Builder out) const {
     listed.setIsWaiting(each->is_waiting);
     listed.setHasSent(each->has_sent);
     listed.setMayHaveActed(each->may_have_acted);
+    listed.setDeadTimers(each->dead_timers);
     ++each;
   }
 }
@@ -108,6 +122,13 @@ void step_runner::on_input(std::uint64_t step, const detail::answer_input* answe
   if (!answer->is_done && sender->state == status::RUNNING) failure_ = answer->rejection;
 }
 
+void step_runner::on_dead_timer_resolved() {
+  auto* step = owner();
+  if (step == nullptr || step->dead_timers == 0) return;
+  --step->dead_timers;
+  has_changes_ = true;
+}
+
 step_runner::tag step_runner::on_outgoing(bool is_timer) {
   auto* sender = owner();
   if (sender == nullptr) return {};
@@ -142,6 +163,7 @@ bool step_runner::advance_running(detail::invocation& run) {
     auto& running = steps_.back();
     if (verdict_ == verdict::automatic && !failure_ &&
         (owner_ != running.number || running.awaited > 0 || running.is_waiting ||
+         (running.dead_timers > 0 && !mutant(bug::dead_timer_ends_step)) ||
          work_.has_timer(running.number)))
       return false;
     work_.cancel_step(running.number);

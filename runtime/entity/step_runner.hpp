@@ -32,6 +32,10 @@ class step_work {
 /// Returns why this version of the program cannot continue `flow`, or an empty string.
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow);
 
+/// Makes the step of `timer`, which has become a dead letter, wait for the operator. Otherwise the
+/// step would find no pending timer, and succeed although its timeout has never run.
+void count_dead_timer(outbox& records, message::StoredMessage::Reader timer);
+
 class step_runner final : public detail::step_control {
  public:
   /// The mark of a step's message or timer.
@@ -52,6 +56,8 @@ class step_runner final : public detail::step_control {
 
   /// Makes the handler of an answer or a timer a part of the step `step`. Call before the handler.
   void on_input(std::uint64_t step, const detail::answer_input* answer);
+  /// Records that a timer of the step that on_input() has named is no longer a dead letter.
+  void on_dead_timer_resolved();
   /// Counts a message or a timer of the running handler, and returns its mark.
   tag on_outgoing(bool is_timer);
   /// Runs all steps, undos and the final callback that can run now. Call after the handler.
@@ -76,6 +82,7 @@ class step_runner final : public detail::step_control {
     bool is_waiting = false;
     bool has_sent = false;
     bool may_have_acted = false;
+    std::uint32_t dead_timers = 0;
   };
 
   started_step* owner();

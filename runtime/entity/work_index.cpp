@@ -1,14 +1,20 @@
 #include "runtime/entity/work_index.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <limits>
 #include <span>
 
 namespace understudy::entities {
 
 namespace {
+
+/// The most bytes of messages that the index of one service keeps.
+constexpr std::size_t kept_message_bytes_max = 2u << 20;
 
 /// Reads the backlog of `channel` from the channel's head, tail and oldest message.
 channel_backlog read_backlog(std::uint32_t partition, std::string_view channel,
@@ -19,7 +25,10 @@ channel_backlog read_backlog(std::uint32_t partition, std::string_view channel,
   const stored_position tail{load(section::tail, channel)};
   const stored_position head{load(section::head, channel)};
   if (tail->getNumber() <= head->getNumber()) return {};
-  channel_backlog backlog{tail->getNumber() - head->getNumber(), 0, tail->getCreatedMillis()};
+  channel_backlog backlog{tail->getNumber() - head->getNumber(),
+                          0,
+                          tail->getCreatedMillis(),
+                          {tail->getCreatedMillis(), tail->getNumber()}};
   const stored_message oldest{load(section::message, message_name(channel, head->getNumber() + 1))};
   if (!oldest.exists()) return backlog;
   backlog.bytes = tail->getBytes() - oldest->getOffset();
@@ -43,6 +52,7 @@ void update_effect(partition_work& work, std::string_view name,
   else if (!queue->second.contains(name))  // The commit of a failed attempt keeps the backoff.
     queue->second.put(name, std::numeric_limits<std::int64_t>::min(),
                       stored_message(*value)->getCreatedMillis(), value->size());
+  if (value && stored_message(*value)->getAttempts() > 0) queue->second.mark_failed(name);
   if (queue->second.size() == 0) work.effects.erase(queue);
 }
 
@@ -60,7 +70,9 @@ void update_tally(partition_work& work, const hidden_key& key,
 void schedule::put(std::string_view name, std::int64_t due_ms, std::int64_t created_ms,
                    std::size_t bytes) {
   erase(name);
-  const auto added = items_.emplace(name, item{due_ms, due_ms, created_ms, bytes}).first;
+  const auto added =
+      items_.emplace(name, item{due_ms, due_ms, created_ms, static_cast<std::uint32_t>(bytes)})
+          .first;
   queue_.emplace(due_ms, added->first);
   bytes_ += bytes;
 }
@@ -70,7 +82,12 @@ void schedule::erase(std::string_view name) {
   if (found == items_.end()) return;
   queue_.erase({found->second.wake_ms, name});
   bytes_ -= found->second.bytes;
+  failed_count_ -= found->second.has_failed;
   items_.erase(found);
+}
+
+void schedule::mark_failed(std::string_view name) {
+  failed_count_ += !std::exchange(items_.find(name)->second.has_failed, true);
 }
 
 void schedule::postpone(std::string_view name, std::int64_t until_ms) {
@@ -91,13 +108,27 @@ std::vector<std::string> schedule::due(std::int64_t now_ms, std::size_t count_ma
   return names;
 }
 
+std::vector<std::string> schedule::due_with_prefix(std::string_view prefix, std::int64_t now_ms,
+                                                   std::size_t count_max) const {
+  std::vector<std::string> names;
+  for (auto each = items_.lower_bound(prefix);
+       each != items_.end() && each->first.starts_with(prefix) && names.size() < count_max; ++each)
+    if (each->second.due_ms <= now_ms) names.push_back(each->first);
+  return names;
+}
+
 std::optional<std::int64_t> schedule::next_wake_ms() const {
   return queue_.empty() ? std::nullopt : std::optional{queue_.begin()->first};
 }
 
 void work_index::reset(std::uint32_t partition) {
-  with(partition, [](partition_work& work) {
-    work = {.generation = work.generation + 1, .read_count = work.read_count, .scan_cursor = 0};
+  with(partition, [this](partition_work& work) {
+    for (const auto& [channel, messages] : work.kept_messages)
+      for (const auto& [number, bytes] : messages) kept_bytes_ -= bytes.size();
+    work = {.generation = work.generation + 1,
+            .read_count = work.read_count,
+            .scan_cursor = 0,
+            .keeps_messages = work.keeps_messages};
   });
 }
 
@@ -139,7 +170,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
         work.channels.erase(std::string{key.name});
       return backlog.count > 0;
     }
-    case section::message:
+    case section::message: update_kept_message(work, key.name, value, get); [[fallthrough]];
     case section::request: update_tally(work, key, value); return false;
     case section::timer: update_tally(work, key, value); [[fallthrough]];
     case section::job:
@@ -159,6 +190,61 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return false;
     default: return false;
   }
+}
+
+/// A full index forgets all messages, so that a stuck channel cannot occupy the space for ever. The
+/// messages of a running restore must wait until every receiver has its inbox position.
+void work_index::update_kept_message(partition_work& work, std::string_view name,
+                                     std::optional<std::string_view> value,
+                                     const record_getter& get) {
+  if (!work.keeps_messages && work.kept_messages.empty()) return;
+  const auto channel = name.substr(0, name.rfind('/'));
+  std::uint64_t number = 0;
+  std::from_chars(name.data() + channel.size() + 1, name.data() + name.size(), number);
+  if (const auto kept = work.kept_messages.find(channel); kept != work.kept_messages.end()) {
+    if (const auto old = kept->second.extract(number)) kept_bytes_ -= old.mapped().size();
+    if (kept->second.empty()) work.kept_messages.erase(kept);
+  }
+  if (!value || !work.keeps_messages || is_restore_marker(get(restore_marker_key))) return;
+  if (kept_bytes_ + value->size() > kept_message_bytes_max) {
+    for (auto& each : partitions_) each.kept_messages.clear();
+    kept_bytes_ = 0;
+  }
+  work.kept_messages[std::string{channel}].emplace(number, *value);
+  kept_bytes_ += value->size();
+}
+
+/// The receiver ignores every message before the last one that it has handled, so a gap would lose
+/// messages. Suppose that b becomes the leader while message 7 waits, and then commits message 8.
+/// The index of b has kept only message 8, which must not overtake message 7.
+std::vector<capnp::Data::Reader> work_index::next_messages(
+    std::uint32_t partition, std::string_view channel, std::optional<message_position> delivered,
+    std::size_t count_max, std::size_t bytes_max) const {
+  const std::lock_guard lock{mutex_};
+  const auto& work = partitions_.at(partition);
+  const auto backlog = work.channels.find(channel);
+  const auto kept = work.kept_messages.find(channel);
+  if (backlog == work.channels.end() || kept == work.kept_messages.end()) return {};
+  const auto& messages = kept->second;
+  auto number = backlog->second.last.number - backlog->second.count + 1;
+  if (delivered && delivered->number >= number) {
+    // After a restore, another message may have the number of the delivered one.
+    const auto previous = messages.find(delivered->number);
+    if (previous == messages.end() ||
+        stored_message(previous->second)->getCreatedMillis() != delivered->created_ms)
+      return {};
+    number = delivered->number + 1;
+  }
+  if (mutant(bug::kept_message_overtakes)) number = std::max(number, messages.begin()->first);
+  std::vector<capnp::Data::Reader> found;
+  std::size_t bytes = 0;
+  for (auto next = messages.find(number); next != messages.end() && next->first == number &&
+                                          found.size() < count_max && bytes < bytes_max;
+       ++next, ++number) {
+    found.push_back(data_of(next->second));
+    bytes += next->second.size();
+  }
+  return found;
 }
 
 std::uint64_t work_index::backlog_bytes(std::uint32_t partition, const std::string& destination,

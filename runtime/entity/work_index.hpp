@@ -7,8 +7,8 @@
 /// partition's index by scanning the local replica in chunks. Both happen on the event loop, in
 /// the order of the replica's changes, so the index always mirrors the local records.
 ///
-/// The index only says where to look. Each request of the relay checks the records again.
-/// Thread-safe.
+/// The index says where to look, and each request of the relay checks the records again. Only the
+/// recent messages of a leader are taken as they are; see work_index::next_messages(). Thread-safe.
 
 #include "runtime/entity/work_tally.hpp"
 #include "runtime/service/hidden_keys.hpp"
@@ -35,16 +35,22 @@ class schedule {
   void put(std::string_view name, std::int64_t due_ms, std::int64_t created_ms = 0,
            std::size_t bytes = 0);
   void erase(std::string_view name);
+  /// Records that an attempt of the item `name`, which must exist, has failed.
+  void mark_failed(std::string_view name);
   /// Moves the wake-up of the item `name`, if there is one, to `until_ms`, but never before the
   /// item's due time.
   void postpone(std::string_view name, std::int64_t until_ms);
   /// Returns the names of at most `count_max` items that have woken up at `now_ms`, earliest first.
   std::vector<std::string> due(std::int64_t now_ms, std::size_t count_max) const;
+  /// Like due(), but returns only names with `prefix`, in the order of the names.
+  std::vector<std::string> due_with_prefix(std::string_view prefix, std::int64_t now_ms,
+                                           std::size_t count_max) const;
   std::optional<std::int64_t> next_wake_ms() const;
 
   bool contains(std::string_view name) const { return items_.contains(name); }
   std::size_t size() const { return items_.size(); }
   std::uint64_t bytes() const { return bytes_; }
+  bool has_failed_items() const { return failed_count_ > 0; }
   /// Returns the creation time of the item with the lowest name. The schedule must not be empty.
   std::int64_t first_created_ms() const { return items_.begin()->second.created_ms; }
 
@@ -53,13 +59,23 @@ class schedule {
     std::int64_t due_ms;
     std::int64_t wake_ms;
     std::int64_t created_ms;
-    std::size_t bytes;
+    std::uint32_t bytes;
+    bool has_failed = false;
   };
 
   std::map<std::string, item, std::less<>> items_;
   /// The wake-up time and name of each item. The names point into `items_`.
   std::set<std::pair<std::int64_t, std::string_view>> queue_;
   std::uint64_t bytes_ = 0;
+  std::size_t failed_count_ = 0;
+};
+
+/// Identifies a message within its channel. See is_after() for the order.
+struct message_position {
+  std::int64_t created_ms = 0;
+  std::uint64_t number = 0;
+
+  friend bool operator==(const message_position&, const message_position&) = default;
 };
 
 /// The messages that wait in one channel.
@@ -67,6 +83,7 @@ struct channel_backlog {
   std::uint64_t count = 0;
   std::uint64_t bytes = 0;
   std::int64_t oldest_ms = 0;  ///< When the oldest message was sent.
+  message_position last = {};  ///< The newest message.
 };
 
 /// The background work of one partition. The maps hold no empty channel and no empty schedule.
@@ -79,6 +96,11 @@ struct partition_work {
   /// The latest time at which any indexed timer was set, by the partition's clock.
   std::int64_t latest_timer_set_ms = 0;
   std::map<std::string, channel_backlog, std::less<>> channels = {};
+  /// If true, the index keeps the messages that are committed from now on. The relay sets this on a
+  /// leader-follower leader. A multi-writer replica shows messages before they are durable.
+  bool keeps_messages = false;
+  /// Copies of some of the channels' message records, by channel and number.
+  std::map<std::string, std::map<std::uint64_t, std::string>, std::less<>> kept_messages = {};
   schedule timers = {};  ///< Also the jobs and the kept replies, by scheduled_name().
   /// The pending effects by `SERVICE/EFFECT`. These items are due at once, and the relay postpones
   /// them by its monotonic clock.
@@ -141,6 +163,15 @@ class work_index {
   bool update(std::uint32_t partition, const hidden_key& key, std::optional<std::string_view> value,
               const record_getter& get);
 
+  /// Returns the messages of `channel` that follow `delivered` without a gap, or that start at the
+  /// channel's head if nothing is known to be delivered. Returns nothing if the index has not kept
+  /// the first of these messages, in which case the relay fetches them. The result is valid until
+  /// the next change of the replica, and ends after `count_max` messages or at `bytes_max`.
+  std::vector<capnp::Data::Reader> next_messages(std::uint32_t partition, std::string_view channel,
+                                                 std::optional<message_position> delivered,
+                                                 std::size_t count_max,
+                                                 std::size_t bytes_max) const;
+
   /// Returns the bytes that wait in `partition` for `destination`, which is `SERVICE/PARTITION` or,
   /// with `is_effect`, `SERVICE/EFFECT`.
   std::uint64_t backlog_bytes(std::uint32_t partition, const std::string& destination,
@@ -162,11 +193,14 @@ class work_index {
   using record_scanner =
       std::function<std::uint32_t(std::uint32_t, scan_budget&, const record_callback&)>;
   void continue_scan(std::uint32_t partition, const record_scanner& scan, const record_getter& get);
+  void update_kept_message(partition_work& work, std::string_view name,
+                           std::optional<std::string_view> value, const record_getter& get);
 
   const record_kinds& kinds_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;
+  std::size_t kept_bytes_ = 0;  ///< The size of all kept messages.
 };
 
 }  // namespace understudy::entities

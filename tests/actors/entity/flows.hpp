@@ -89,7 +89,7 @@ struct starter : us::entity<Notes> {
 /// Appends the name of each step and undo to its text. The step "work" fails after 5 s.
 template <bool HasInsertedStep>
 struct saga : us::steps<saga<HasInsertedStep>, Notes> {
-  using requests = us::list<Start, Stop, Release>;
+  using requests = us::list<Start, Stop, Release, Reset>;
   using messages = us::list<Tick>;
   using step = typename us::steps<saga, Notes>::step;
 
@@ -124,6 +124,7 @@ struct saga : us::steps<saga<HasInsertedStep>, Notes> {
     this->require_step("confirm");
     this->next();
   }
+  void on(Reset::Reader) { this->require_step("confirm"); }
   void finished(const us::ending& end) {
     this->edit().setText(std::string{this->read().getText()} + (end.done() ? "." : " " + end.step));
   }

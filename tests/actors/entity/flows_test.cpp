@@ -8,6 +8,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "tests/actors/entity/flows.hpp"
 #include "tests/runtime/service/map_view.hpp"
 #include "tests/support/soak.hpp"
@@ -378,6 +379,12 @@ TEST(FailingEffect, LeavesTheStatusOnceItHasEnded) {
   ASSERT_TRUE(cluster.client().call<Start>(us::ref<starter>{"s"}).wait().done());
   cluster.advance(20s);
   EXPECT_THAT(blocked(), testing::HasSubstr("starter[s]"));
+  // This effect is retried more often, and so is the last one that the status has named.
+  ASSERT_TRUE(cluster.client().call<Start>(us::ref<starter>{"t"}).wait().done());
+  cluster.advance(1s);
+  ASSERT_TRUE(cluster.client().call<Stop>(us::ref<starter>{"t"}).wait().done());
+  cluster.advance(1s);
+  EXPECT_NE(blocked(), "");
   ASSERT_TRUE(cluster.client().call<Stop>(us::ref<starter>{"s"}).wait().done());
   cluster.advance(2s);
   EXPECT_EQ(blocked(), "");
@@ -424,6 +431,19 @@ TEST_F(Steps, WaitForTheirTimerAndCancelItWhenTheyEnd) {
     EXPECT_EQ(it.read().getText(), is_in_time ? "awc." : "awcCWA confirm");
     EXPECT_EQ(it.timer_count(), 0u);
   }
+}
+
+TEST_F(Steps, WaitForAnOperatorIfTheirTimerIsADeadLetter) {
+  call<Start>({"saga", "k"});
+  finish_effect(names(section::effect).at(0));
+  relay();
+  park("saga");
+  records_.time_ms += 3'600'000;
+  relay();
+  call<Reset>({"saga", "k"});
+  EXPECT_EQ(state("saga").getText(), "awc");
+  handlers().discard(*stored_message{take_dead_letter()});
+  EXPECT_EQ(state("saga").getText(), "awcCW");
 }
 
 TEST_F(Steps, UndoWaitsForTheAnswersOfItsStep) {
@@ -641,6 +661,44 @@ TEST(FanOut, ReachesEachRowOnceAndInOrderAcrossFailovers) {
   for (int i = 0; i < 700; ++i)
     reads.push_back(cluster.client().read(us::ref<follower>{"r" + std::to_string(i)}));
   for (const auto& each : reads) ASSERT_EQ(each.wait().reply().getValue(), 2u);
+}
+
+TEST_F(Table, QueuesABoundedNumberOfFanOuts) {
+  call<Fill>({"shelf", "k"}, fill(0, 1));
+  for (int i = 0; i < 1000; ++i) call<Change>({"shelf", "k"}, changes({{op::FAN_OUT}}));
+  EXPECT_ANY_THROW(call<Change>({"shelf", "k"}, changes({{op::FAN_OUT}})));
+  EXPECT_EQ(names(section::job).size(), 1000u);
+}
+
+TEST(FanOut, WritesNothingWhileItsChannelIsBlocked) {
+  flows_cluster cluster{{}, [] {
+                          auto older = flows_service().outbox_limit(10'000);
+                          for (auto& each : us::detail::service_access::receivers(older))
+                            if (each.name == "follower") each.handlers.clear();
+                          return older;
+                        }};
+  const us::ref<shelf> from{"k"};
+  ASSERT_TRUE(cluster.client().call<Fill>(from, fill(0, 2000)).wait().done());
+  const auto first = cluster.client().call<Change>(from, changes({{op::FAN_OUT}})).wait();
+  cluster.advance(5s);
+  EXPECT_LT(cluster.client().call<Fill>(from, fill(0, 1)).wait().index().value,
+            first.index().value + 20);
+}
+
+TEST(ClearedTable, IsSweptOnAFullNodeWhileAFanOutWaitsForRoom) {
+  flows_cluster cluster{{.nodes = 1}};
+  const us::ref<shelf> from{"from"}, cleared{"cleared"};
+  ASSERT_TRUE(cluster.client().call<Fill>(from, fill(0, 2000)).wait().done());
+  ASSERT_TRUE(cluster.client().call<Fill>(cleared, fill(0, 10)).wait().done());
+  ASSERT_TRUE(cluster.client().call<Change>(from, changes({{op::FAN_OUT}})).wait().done());
+  const auto node = cluster.node("a").context();
+  limit_memory(cluster.node("a"), 0);
+  (void)node->memory->poll();
+  cluster.advance(1s);
+  ASSERT_TRUE(cluster.client().call<Change>(cleared, changes({{op::CLEAR}})).wait().done());
+  cluster.advance(2s);
+  const auto count_jobs = [](const auto& work) { return work.timers.size(); };
+  EXPECT_EQ(node->entity_host->find_service("flows")->index.with(0, count_jobs), 1u);
 }
 
 /// Collects the values of the rows in a stream, and takes no page while `is_blocked` is true.

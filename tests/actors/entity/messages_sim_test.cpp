@@ -125,6 +125,25 @@ TEST(Messages, AreErasedOnlyAfterTheReceiversCommit) {
   EXPECT_EQ(cluster.state<archive>("to").getCount(), 30u);
 }
 
+TEST(Messages, OfAnIdleClusterNeedNoTimer) {
+  courier_cluster cluster;
+  cluster.advance(1s);
+  auto& client = cluster.client_at(cluster.leader());
+  const auto time_of = [&](auto action) {
+    const auto started_at = cluster.now();
+    for (unsigned i = 1; i <= 20; ++i) action(i);
+    return cluster.now() - started_at;
+  };
+  const auto calls = time_of([&](unsigned) { client.call<Add>(us::ref<sink>{"other"}).wait(); });
+  // The call, the message and its answer are three commits.
+  const auto round_trips = time_of([&](unsigned count) {
+    client.call<Emit>(us::ref<source>{"from"}, [](auto emit) { emit.setTo("to"); }).wait();
+    while (client.read(us::ref<source>{"from"}).wait().reply().getAnswered() < count)
+      cluster.advance(100us);
+  });
+  EXPECT_LT(round_trips, 5 * calls);
+}
+
 /// A version of the program whose sink has no handler for notes.
 us::app courier_without_notes() {
   auto older = courier_app();
@@ -133,6 +152,22 @@ us::app courier_without_notes() {
                   [](const auto& each) { return each.type() == capnp::typeId<Note>(); });
   older.services[0].outbox_limit(2000);
   return older;
+}
+
+TEST(Messages, DoNotOvertakeThoseOfThePreviousLeader) {
+  courier_cluster cluster{
+      {}, [] {
+        auto older = courier_without_notes();
+        older.services[0].outbox_limit(1 << 20);  // The relay fetches a backlog near the limit.
+        return older;
+      }};
+  ASSERT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());
+  cluster.node(cluster.leader()).crash();
+  cluster.advance(5s);
+  ASSERT_TRUE(cluster.emit("from", "to").done());
+  cluster.advance(5s);
+  EXPECT_EQ(cluster.state<sink>("to").getCount(), 0u);
+  EXPECT_EQ(outbox_at(cluster, cluster.leader()).messages, 2u);
 }
 
 TEST(Messages, OfAnUnknownTypeWaitInABoundedOutboxUntilTheUpgrade) {

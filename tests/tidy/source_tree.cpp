@@ -65,7 +65,8 @@ std::vector<source_file> load(const fs::path& root) {
       auto text = read_text(entry.path());
       auto code = blank_comments_and_literals(text);
       auto includes = project_includes(text);
-      if (path.starts_with(users_project) || path.starts_with("tests/system/package/"))
+      if (path.starts_with(users_project) || path.starts_with("tests/system/package/") ||
+          path.starts_with("tests/bench/entity/race/"))
         for (auto& include : includes)
           if (include.find('/') == std::string::npos) include.insert(0, users_project);
       files.push_back({std::move(path), std::move(text), std::move(code), std::move(includes)});

@@ -1,9 +1,11 @@
-// An open-loop HTTP load for busy_counter: starts calls at a fixed rate, whatever the server does.
+// An open-loop HTTP load: starts calls at a fixed rate, whatever the server does.
 // A client closes its connection after 1 s without a response. After a timeout or an error, the
-// client retries at once, up to three attempts in all. overload.py runs the program.
+// client retries at once, up to three attempts in all. overload.py and speed.py run the program.
 //
-// Usage: open_loop CALLS_PER_SECOND SECONDS PORT...
-// Prints one JSON object with the counts of the attempts, and the latency of the successful ones.
+// Usage: open_loop PATH BODY KEYS CALLS_PER_SECOND SECONDS PORT...
+// KEY in the path and in the body stands for a number that counts up to KEYS, and then starts
+// again. Prints one JSON object with the counts of the attempts, and the latency of the successful
+// ones.
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -29,7 +31,8 @@ constexpr int attempts_max = 3;
 
 class open_loop {
  public:
-  explicit open_loop(std::vector<std::uint16_t> ports) : ports_(std::move(ports)) {}
+  open_loop(std::string path, std::string body, std::size_t keys, std::vector<std::uint16_t> ports)
+      : path_(std::move(path)), body_(std::move(body)), keys_(keys), ports_(std::move(ports)) {}
 
   void run(double rate, double seconds) {
     const auto started_at = steady::now();
@@ -93,9 +96,14 @@ class open_loop {
   }
 
   void send_request(int socket) {
-    const auto body = R"({"amount":1,"name":"key:)" + std::to_string(++requests_ % 1000) + "\"}";
-    const auto request = "POST /api/v1/services/counter/Add HTTP/1.1\r\nContent-Length: " +
-                         std::to_string(body.size()) + "\r\n\r\n" + body;
+    const auto with_key = [key = std::to_string(++requests_ % keys_)](std::string text) {
+      const auto at = text.find("KEY");
+      return at == std::string::npos ? text : text.replace(at, 3, key);
+    };
+    const auto body = with_key(body_);
+    const auto request = "POST " + with_key(path_) +
+                         " HTTP/1.1\r\nContent-Length: " + std::to_string(body.size()) +
+                         "\r\n\r\n" + body;
     (void)::send(socket, request.data(), request.size(), MSG_NOSIGNAL);  // A read reports errors.
   }
 
@@ -145,6 +153,8 @@ class open_loop {
     }
   }
 
+  std::string path_, body_;
+  std::size_t keys_;
   std::vector<std::uint16_t> ports_;
   int poller_ = ::epoll_create1(0);
   std::map<int, attempt> attempts_;  ///< By socket.
@@ -158,8 +168,8 @@ class open_loop {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 4) {
-    std::fputs("usage: open_loop CALLS_PER_SECOND SECONDS PORT...\n", stderr);
+  if (argc < 7) {
+    std::fputs("usage: open_loop PATH BODY KEYS CALLS_PER_SECOND SECONDS PORT...\n", stderr);
     return 2;
   }
   rlimit files{};
@@ -167,8 +177,8 @@ int main(int argc, char** argv) {
   files.rlim_cur = files.rlim_max;
   ::setrlimit(RLIMIT_NOFILE, &files);
   std::vector<std::uint16_t> ports;
-  for (int i = 3; i < argc; ++i) ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
-  open_loop load{std::move(ports)};
-  load.run(std::atof(argv[1]), std::atof(argv[2]));
-  load.print(std::atof(argv[2]));
+  for (int i = 6; i < argc; ++i) ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
+  open_loop load{argv[1], argv[2], std::stoul(argv[3]), std::move(ports)};
+  load.run(std::atof(argv[4]), std::atof(argv[5]));
+  load.print(std::atof(argv[5]));
 }

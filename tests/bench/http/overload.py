@@ -105,7 +105,8 @@ def measure_connections(options):
 def measure_handler(options):
     with cluster(options.build / "tests/busy_counter", options) as ports:
         def offer(rate, seconds):
-            command = [options.build / "tests/open_loop", str(rate), str(seconds), *map(str, ports)]
+            command = [options.build / "tests/open_loop", "/api/v1/services/counter/Add", '{"amount":1,"name":"key:KEY"}', "1000",
+                       str(rate), str(seconds), *map(str, ports)]
             return json.loads(subprocess.check_output(command))
 
         highest = successful_rate(ports, RECORD_CALL, 64, options.wrk_seconds)

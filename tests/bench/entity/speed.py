@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+"""Measures calls, messages and orders on three node processes with fsync, and prints them relative to each other.
+
+Usage: tests/bench/entity/speed.py BUILD_DIRECTORY [--rounds N] [--seconds S] [--plot FILE.svg] [--no-build]
+
+The entities are those of race/, which the script builds against an installation of BUILD_DIRECTORY. All clusters run during
+the whole measurement, and take turns. Node a leads every partition of the clusters with one partition, and gets the load.
+--plot draws latency against offered load instead. Requires wrk and redis-benchmark, and for --plot matplotlib and open_loop.
+"""
+import argparse, contextlib, itertools, json, pathlib, re, statistics, subprocess, sys, time
+
+sys.dont_write_bytecode = True
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parents[1] / "support"))
+from cluster import Cluster
+
+RUNNER, ORDERS = "/api/v1/services/race/runner/", "/api/v1/services/orders/"
+AMOUNT, ORDER = '{"amount":1}', '{"sku":"tea","count":1,"total":20}'
+prefixes = itertools.count()
+
+
+def build_race():
+    work = options.build / "race"
+    for command in () if options.no_build else (
+            ["--install", options.build, "--prefix", work / "installed"],
+            ["-S", HERE / "race", "-B", work, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", f"-DCMAKE_PREFIX_PATH={work}/installed"],
+            ["--build", work]):
+        subprocess.run(["cmake", *command], check=True, stdout=subprocess.DEVNULL)
+    return work / "race"
+
+
+@contextlib.contextmanager
+def running(program, service, partitions=1, embeds=False):
+    settings = f'profile = "lan"\n[service.{service}]\nreplication = "leader-follower"\npartitions = {partitions}'
+    with Cluster(program, settings, redis=service == "kv", node_settings={"a": "priority = 2"} if partitions == 1 else {}) as cluster:
+        cluster.start("bc" if embeds else "abc")
+        if embeds:
+            cluster.processes["a"] = subprocess.Popen([program, "embed", cluster.config, "a", str(options.seconds)], text=True,
+                                                      cwd=cluster.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        yield cluster
+
+
+def wait_for_leaders(cluster, partitions=1):
+    cluster.wait_until_ready()
+    own = lambda: json.loads(cluster.get("a", "/api/v1/status"))["services"][0]
+    cluster.wait_until("the leaders", lambda: own()["role"] == "leader" if partitions == 1 else own()["leader_partitions"] == partitions // 3)
+
+
+def drain(cluster):
+    cluster.wait_until("empty outboxes", lambda: all(
+        json.loads(cluster.get(node, "/api/v1/status"))["outboxes"][0]["messages"] == 0 for node in "abc"))
+
+
+def wrk(cluster, path, body, clients, keys=100_000):
+    """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again."""
+    script = cluster.directory / "load.lua"
+    before, after = path.split("KEY")
+    tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
+    script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
+                      "done = function(s, l) print('result', s.requests / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
+    output = subprocess.check_output(["wrk", "-t1", f"-c{clients}", f"-d{options.seconds}s", "-s", script, cluster.url("a")], text=True)
+    if re.search("Non-2xx|Socket errors", output):
+        sys.exit("some requests failed:\n" + output)
+    return [float(each) for each in output.split("result")[1].split()]
+
+
+def set_rate(cluster, clients, pipeline, count):
+    output = subprocess.check_output(f"redis-benchmark -p {cluster.redis_ports['a']} -c {clients} -P {pipeline} -n {count * options.seconds} "
+                                     "-t set -d 128 -r 100000 --csv".split(), text=True, stderr=subprocess.DEVNULL)
+    return float(re.search(r'"SET","([\d.]+)"', output)[1])
+
+
+def race_seconds(cluster, chains, hops):
+    started = time.monotonic()
+    status, reply = cluster.request("a", "POST", "/api/v1/services/race/judge/judge/Start", {"chains": chains, "hops": hops}, {"Prefer": "wait=60"})
+    assert status == 200, reply
+    return time.monotonic() - started
+
+
+def embedded_rate(cluster):
+    print(file=cluster.processes["a"].stdin, flush=True)
+    return float(cluster.processes["a"].stdout.readline())
+
+
+def order_path():
+    return f"{ORDERS}order/o{next(prefixes)}-KEY/Place"
+
+
+def restock(cluster):
+    assert cluster.request("a", "POST", ORDERS + "product/tea/Restock", {"count": 10**9})[0] == 200
+
+
+def measure_round(one, twelve, kv, embedded, orders):
+    """Returns the figures by their names."""
+    _, call_ms, call_p99_ms = wrk(one, RUNNER + "KEY/Add", AMOUNT, 1)
+    hop_ms, hop_of_twelve_ms = (race_seconds(cluster, 1, 1000) for cluster in (one, twelve))
+    calls = wrk(one, RUNNER + "KEY/Add", AMOUNT, 64)[0]
+    sets = set_rate(kv, 64, 1, 40_000)
+    messages = 100_000 / race_seconds(twelve, 1000, 100)
+    plain = wrk(twelve, RUNNER + "KEY/Add", AMOUNT, 64)[0]
+    sending = wrk(twelve, RUNNER + "KEY/Pay", AMOUNT, 64)[0]
+    drain(twelve)
+    pipelined, embedded_calls = set_rate(kv, 50, 16, 150_000), embedded_rate(embedded)
+    return {"one client's call, median, ms": call_ms, "its p99, relative to the median": call_p99_ms / call_ms,
+            "one hop, 1 partition, ms": hop_ms, "  relative to a call": hop_ms / call_ms,
+            "one hop, 12 partitions, ms": hop_of_twelve_ms, "  relative to a call ": hop_of_twelve_ms / call_ms,
+            "kv's SET, 64 clients, per second": sets,
+            "calls over HTTP, 64 clients, per second": calls, "  relative to SET": calls / sets,
+            "messages in 1,000 chains, 12 partitions, per second": messages, "  relative to SET ": messages / sets,
+            "calls that also send, 12 partitions, per second": sending, "  relative to plain calls": sending / plain,
+            "calls through an embedded node, per second": embedded_calls, "  relative to pipelined SET": embedded_calls / pipelined,
+            "one order, median, ms": wrk(orders, order_path(), ORDER, 1, 10**9)[1],
+            "orders, 64 clients, per second": wrk(orders, order_path(), ORDER, 64, 10**9)[0]}
+
+
+def print_table(race, stack):
+    clusters = [stack.enter_context(each) for each in (
+        running(race, "race"), running(race, "race", 12), running(options.build / "bin/kv", "kv"), running(race, "race", embeds=True),
+        running(options.build / "bin/orders", "orders"))]
+    for cluster in clusters:
+        wait_for_leaders(cluster, 12 if cluster is clusters[1] else 1)
+    restock(clusters[-1])
+    before = clusters[1].cpu_seconds("a")
+    time.sleep(5)
+    print(f"an idle node with 12 partitions uses {(clusters[1].cpu_seconds('a') - before) * 20:.1f} % of a core")
+    rounds = [measure_round(*clusters) for _ in range(options.rounds)]
+    for name in rounds[0]:
+        values = [each[name] for each in rounds]
+        text = lambda value: f"{value:,.0f}" if value > 100 else f"{value:.2f}"
+        print(f"{name:52} {text(statistics.median(values)):>8}  ({text(min(values))} to {text(max(values))})")
+
+
+def plot(race):
+    import matplotlib.pyplot as pyplot
+    pyplot.rcParams["svg.fonttype"] = "none"
+    figure, panels = pyplot.subplots(1, 2, figsize=(9, 3.2), layout="constrained")
+    cases = (("calls", race, "race", lambda: RUNNER + "KEY/Add", AMOUNT, 100_000), ("orders", options.build / "bin/orders", "orders", order_path, ORDER, 10**9))
+    for panel, (name, program, service, path, body, keys) in zip(panels, cases):
+        with running(program, service) as cluster:
+            wait_for_leaders(cluster)
+            if service == "orders":
+                restock(cluster)
+            highest = wrk(cluster, path(), body, 256, keys)[0]
+            rates, results = [round(highest * share) for share in (0.05, 0.2, 0.4, 0.6, 0.8, 0.9, 1, 1.2, 1.5)], []
+            for rate in rates:
+                drain(cluster)
+                load = [options.build / "tests/open_loop", path(), body, keys, rate, options.seconds, cluster.ports["a"]]
+                results.append(json.loads(subprocess.check_output(list(map(str, load)))))
+                print(name, rate, results[-1])
+        for field, label in (("p50_ms", "median"), ("p99_ms", "p99")):
+            panel.semilogy(rates, [each[field] for each in results], "o-", label=label)
+        panel.set(xlabel=f"offered {name} per second", ylabel="latency of successful attempts, ms")
+        panel.yaxis.set_major_formatter("{x:g}")
+        panel.minorticks_off()
+        right = panel.twinx()
+        right.set(ylabel="successful per second", ylim=(0, 1.5 * highest))
+        panel.legend(handles=panel.lines[:] + right.plot(rates, [each["succeeded_per_s"] for each in results], "k:", label="successful"))
+    figure.savefig(options.plot, metadata={"Date": None, "Creator": None})
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("build", type=lambda text: pathlib.Path(text).resolve())
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=int, default=2)
+    parser.add_argument("--plot")
+    parser.add_argument("--no-build", action="store_true")
+    options = parser.parse_args()
+    with contextlib.ExitStack() as exits:
+        plot(build_race()) if options.plot else print_table(build_race(), exits)

@@ -313,10 +313,13 @@ class relay final : public node_actor {
     owner_.index.with(partition, [&](const partition_work& work) {
       backlogs.assign(work.channels.begin(), work.channels.end());
     });
-    const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
+    const auto limit =
+        std::min<std::uint64_t>(detail::service_access::outbox_bytes_max(owner_.definition),
+                                node().entity_host->batch_bytes());
     for (const auto& [channel, backlog] : backlogs) {
       auto& progress = channels[channel];
-      // Delivered messages count towards the outbox's limit, so a large backlog is erased at once.
+      // Delivered messages still count towards the outbox's limit, and still hold up fan-outs. A
+      // large backlog is therefore erased at once.
       const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
       if ((may_acknowledge_later && progress.delivered == backlog.last) || !try_start(progress))
@@ -441,8 +444,8 @@ class relay final : public node_actor {
       if ((*next_ms > now_ms && !progress.needs_clock) || !try_start(progress.timers)) return;
       names = work.timers.due(now_ms, timers_per_request_max);
       if (!progress.only_reclaims) return;
-      const auto jobs = work.timers.due_with_prefix(scheduled_name(section::job, "table/"), now_ms,
-                                                    timers_per_request_max);
+      const auto jobs =
+          work.timers.queue_heads(scheduled_name(section::job, "table/"), timers_per_request_max);
       names->insert(names->begin(), jobs.begin(), jobs.end());
     });
     if (!names) return;

@@ -108,12 +108,14 @@ std::vector<std::string> schedule::due(std::int64_t now_ms, std::size_t count_ma
   return names;
 }
 
-std::vector<std::string> schedule::due_with_prefix(std::string_view prefix, std::int64_t now_ms,
-                                                   std::size_t count_max) const {
+std::vector<std::string> schedule::queue_heads(std::string_view prefix,
+                                               std::size_t count_max) const {
   std::vector<std::string> names;
-  for (auto each = items_.lower_bound(prefix);
-       each != items_.end() && each->first.starts_with(prefix) && names.size() < count_max; ++each)
-    if (each->second.due_ms <= now_ms) names.push_back(each->first);
+  for (auto head = items_.lower_bound(prefix);
+       head != items_.end() && head->first.starts_with(prefix) && names.size() < count_max;) {
+    const auto& name = names.emplace_back(head->first);
+    head = items_.lower_bound(name.substr(0, name.rfind('/') + 1) + '\xff');
+  }
   return names;
 }
 

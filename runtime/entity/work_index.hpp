@@ -42,9 +42,9 @@ class schedule {
   void postpone(std::string_view name, std::int64_t until_ms);
   /// Returns the names of at most `count_max` items that have woken up at `now_ms`, earliest first.
   std::vector<std::string> due(std::int64_t now_ms, std::size_t count_max) const;
-  /// Like due(), but returns only names with `prefix`, in the order of the names.
-  std::vector<std::string> due_with_prefix(std::string_view prefix, std::int64_t now_ms,
-                                           std::size_t count_max) const;
+  /// Returns the lowest name of each of at most `count_max` queues. The names of a queue have the
+  /// form `prefix`QUEUE/ITEM. The time does not depend on the length of the queues.
+  std::vector<std::string> queue_heads(std::string_view prefix, std::size_t count_max) const;
   std::optional<std::int64_t> next_wake_ms() const;
 
   bool contains(std::string_view name) const { return items_.contains(name); }

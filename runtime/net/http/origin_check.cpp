@@ -37,7 +37,8 @@ std::string check_origin(const http_headers& headers) {
     const auto scheme = origin->second.find("://");
     if (scheme == std::string::npos ||
         !equals_ignoring_case(origin->second.substr(scheme + 3), host_header_of(headers)))
-      return "cross-origin requests are rejected";
+      return "cross-origin requests are rejected, unless they go to a service from an origin in "
+             "http_origins of [cluster]";
   }
   return {};
 }

@@ -369,6 +369,8 @@ TEST_F(LimitedEffect, KeepsItsAttemptCountAcrossAFailover) {
 
 TEST(FailingEffect, LeavesTheStatusOnceItHasEnded) {
   flows_cluster cluster;
+  // The status merges failures with the same text.
+  cluster.probe(us::ref<outside>{}).on<Work>([](auto) { throw std::runtime_error{"down"}; });
   const auto blocked = [&] {
     return cluster.node(cluster.leader())
         .context()
@@ -442,7 +444,9 @@ TEST_F(Steps, WaitForAnOperatorIfTheirTimerIsADeadLetter) {
   relay();
   call<Reset>({"saga", "k"});
   EXPECT_EQ(state("saga").getText(), "awc");
-  handlers().discard(*stored_message{take_dead_letter()});
+  // Meanwhile, an upgrade has removed the timer's handler.
+  handlers().discard(*stored_message{us::entities::edited_copy(
+      *stored_message{take_dead_letter()}, [](auto timer) { timer.setType(1); })});
   EXPECT_EQ(state("saga").getText(), "awcCW");
 }
 
@@ -705,6 +709,7 @@ TEST(ClearedTable, IsSweptOnAFullNodeWhileAFanOutWaitsForRoom) {
 struct slow_watcher : us::subscription {
   bool offer(const std::shared_ptr<const us::watched_value>& page) override {
     if (is_blocked) return false;
+    was_stale |= page->is_stale;
     if (page->is_stale) return true;
     const us::entities::stored_record<Rows> rows{page->bytes};
     for (const auto each : rows->getItems()) values.push_back(each.getValue());
@@ -713,8 +718,28 @@ struct slow_watcher : us::subscription {
   bool is_closed() const override { return false; }
 
   bool is_blocked = false;
+  bool was_stale = false;
   std::vector<std::uint64_t> values;
 };
+
+TEST(QueryWatch, WithAnUnknownFieldMakesNoOtherWatchStale) {
+  flows_cluster cluster;
+  const auto hub = cluster.node(cluster.leader()).context()->registry->find(us::watch_hub_key());
+  const auto valid = std::make_shared<slow_watcher>(), invalid = std::make_shared<slow_watcher>();
+  for (const auto& watcher : {valid, invalid}) {
+    capnp::MallocMessageBuilder query;
+    auto fields = query.getRoot<capnp::AnyPointer>().initAsAnyStruct(2, 2);
+    fields.as<Page>().setLimit(2);
+    fields.getDataSection()[8] = watcher == invalid;
+    us::entities::invoke_parts parts{.entity = "shelf", .key = "k"};
+    parts.type = capnp::typeId<Page>();
+    parts.body = query.getRoot<capnp::AnyPointer>().asReader();
+    us::post(hub, us::start_watch{"flows", us::entities::make_invoke(parts), watcher});
+    cluster.advance(1s);
+  }
+  EXPECT_TRUE(invalid->was_stale);
+  EXPECT_FALSE(valid->was_stale);
+}
 
 // The two watchers share one read until one of them is blocked, and then must not share its cursor.
 TEST(QueryWatch, DeliversEveryRowOnceUnderFaults) {

@@ -125,6 +125,21 @@ TEST(Messages, AreErasedOnlyAfterTheReceiversCommit) {
   EXPECT_EQ(cluster.state<archive>("to").getCount(), 30u);
 }
 
+// A fan-out waits for a backlog of 1 MiB, which includes the delivered messages.
+TEST(Messages, OfALargeBacklogAreErasedAtOnce) {
+  courier_cluster cluster;
+  const auto emit = [](auto request) {
+    request.setTo("to");
+    request.setAsNote(true);
+    request.setCount(4000);
+  };
+  ASSERT_TRUE(cluster.call_source<Emit>("from", emit).done());
+  ASSERT_GT(outbox_at(cluster, cluster.leader()).bytes, 512u << 10);
+  cluster.advance(150ms);
+  EXPECT_EQ(cluster.state<sink>("to").getCount(), 4000u);
+  EXPECT_LT(outbox_at(cluster, cluster.leader()).bytes, 256u << 10);
+}
+
 TEST(Messages, OfAnIdleClusterNeedNoTimer) {
   courier_cluster cluster;
   cluster.advance(1s);

@@ -8,6 +8,7 @@ import json
 import os
 import subprocess
 import sys
+import urllib.request
 
 sys.dont_write_bytecode = True
 from orders_test import Cluster, call, check, restart, wait_for
@@ -81,6 +82,16 @@ def test_runaway_chain(cluster):
     shows(cluster, "pending unpark breeder Item", "unparked")
 
 
+def test_large_event(cluster):
+    """Each zero byte takes six bytes of JSON."""
+    call(cluster, "flows/shelf/large/Change", {"operations": [{"kind": "append", "bytes": 500_000}] * 4}, "large rows")
+    watch = urllib.request.Request(cluster.url("a") + "api/v1/services/flows/shelf/large/Page?request=%7B%22limit%22:4%7D",
+                                   headers={"Accept": "text/event-stream"})
+    with urllib.request.urlopen(watch, timeout=60) as events:
+        first = next(line for line in events if line.startswith(b"data:"))
+    check(b"limited to 8 MiB" in first[:1000], True, "the failure of an event with 12 MB of JSON")
+
+
 def test_removed_type(cluster):
     call(cluster, "flows/breeder/b/Item", {"value": 1}, "endless")
     cluster.kill_all()
@@ -97,5 +108,5 @@ def test_removed_type(cluster):
 if __name__ == "__main__":
     with Cluster(sys.argv[1], SETTINGS) as running:
         running.start("abc")
-        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_removed_type):
+        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_large_event, test_removed_type):
             test(running)

@@ -7,7 +7,9 @@ Each case starts three node processes with memory_max = "256MiB", the profile la
 The offender talks to one follower. The light client is a separate process. It reads and writes its
 own keys through the Redis port of every node and the HTTP port of that follower. On each of these
 paths it sends 100 requests per second over ten connections, and replaces about one connection per
-second. A latency counts from the time at which the request was due.
+second. A latency counts from the time at which the request was due. The hostile input and the
+measurement start once the light client has connected, because Python needs about 100 ms for its 40
+TLS handshakes even beside an idle cluster.
 
 Exits with 1 unless, in every case, the light client gets every answer, its p99 is under 250 ms, no
 election starts, and each node's peak (VmHWM) is below the limit. Needs the ports 7761 to 7783.
@@ -64,6 +66,7 @@ class Http(http.client.HTTPSConnection):
     def __init__(self, cluster, node, user):
         super().__init__("127.0.0.1", ADMIN + NODES[node], timeout=TIMEOUT, context=cluster.tls)
         self.login = {"Authorization": "Bearer " + cluster.secrets[user]}
+        self.connect()
 
     def start(self, path, body=None, headers={}):
         self.request("GET" if body is None else "POST", path, body, self.login | headers)
@@ -129,8 +132,10 @@ class Cluster:
                             if json.loads(self.get(node, "/api/v1/status"))["services"][0]["role"] != "leader"), "a")
 
     def get(self, node, path):
-        with contextlib.closing(Http(self, node, "ann")) as client:
-            return attempt(lambda: client.start(path).read())
+        def fetch():
+            with contextlib.closing(Http(self, node, "ann")) as client:
+                return client.start(path).read()
+        return attempt(fetch)
 
     def connect(self, port, node, uses_tls=True, source=None):
         plain = socket.create_connection(("127.0.0.1", port + NODES[node]), TIMEOUT, source and (source, 0))
@@ -162,9 +167,11 @@ class Cluster:
 
 
 def light_client(cluster, stop, results):
-    """Sends one (latency, is_answered) for each request that was due to `results`."""
+    """Sends None to `results` once it has connected, and at the end one (latency, is_answered) for each request that was due."""
     def run(kind, node, number):
-        samples, client, due = [], None, time.monotonic() + PERIOD * number / POOL
+        client = attempt(kind, cluster, node, "bank")
+        connected.wait()
+        samples, due = [], time.monotonic() + PERIOD * number / POOL
         for count in itertools.count():
             time.sleep(max(0, due - time.monotonic()))
             if stop.is_set():  # The requests that are still due have waited until now.
@@ -183,6 +190,7 @@ def light_client(cluster, stop, results):
 
     paths = [(Redis, node) for node in NODES] + [(Http, cluster.target)]
     paths = [(*path, number) for path in paths for number in range(POOL)]
+    connected = threading.Barrier(len(paths), lambda: results.send(None))
     with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
         results.send([sample for samples in pool.map(run, *zip(*paths)) for sample in samples])
 
@@ -437,6 +445,7 @@ def measure(cluster, name):
     light = forked.Process(target=light_client, args=(cluster, stop, results_input), daemon=True)
     light.start()
     results_input.close()
+    results.recv()
     offender = threading.Thread(target=lambda: errors.update([(attempt(offend) or "-")[1:]]), daemon=True)
     offender.start()
     offender.join(TIMEOUT)

@@ -17,4 +17,4 @@ endforeach()
 understudy_library(manual_node SOURCES manual_node.cpp LINK understudy::runtime)
 
 # Starts programs, and the nodes of a cluster as processes.
-understudy_library(processes SOURCES process_cluster.cpp program.cpp LINK understudy::live ${HIREDIS_LIBRARY} Threads::Threads)
+understudy_library(processes SOURCES process_cluster.cpp program.cpp LINK understudy::app ${HIREDIS_LIBRARY} Threads::Threads)

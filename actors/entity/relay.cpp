@@ -1,5 +1,6 @@
 #include "actors/entity/relay.hpp"
 
+#include "actors/entity/delivery_linger.hpp"
 #include "actors/entity/effect_runner.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/entity/dispatcher.hpp"
@@ -44,6 +45,9 @@ struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
   std::optional<message_position> delivered;
   bool is_acknowledging = false;
+  /// True from the start of a batch until the receiver has handled all of it. The rest of a batch
+  /// must not linger again, and the retries of a failing channel must not make others linger.
+  bool has_unfinished_batch = false;
   /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
   /// messages is not copied again for each slice.
   std::uint64_t fetch_count = messages_per_fetch_max;
@@ -128,6 +132,7 @@ class relay final : public node_actor {
   void pass() {
     next_pass_.reset();
     last_pass_ = now();
+    linger_.start_pass(last_pass_, owner_.unawaited_sends);
     ++pass_count_;
     open_steps_ = 0;
     owner_.is_relay_waking = false;
@@ -322,8 +327,11 @@ class relay final : public node_actor {
       // large backlog is therefore erased at once.
       const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
-      if ((may_acknowledge_later && progress.delivered == backlog.last) || !try_start(progress))
+      if (may_acknowledge_later &&
+          (progress.delivered == backlog.last || lingers(progress, backlog)))
         continue;
+      if (!try_start(progress)) continue;
+      if (!std::exchange(progress.has_unfinished_batch, true)) linger_.on_delivery();
       const auto messages =
           owner_.index.next_messages(partition, channel, progress.delivered, progress.fetch_count,
                                      node().entity_host->batch_bytes());
@@ -332,6 +340,15 @@ class relay final : public node_actor {
       else
         fetch_messages(partition, channel);
     }
+  }
+
+  /// Returns true if the channel should collect more messages, and then arranges a later pass.
+  bool lingers(const channel_progress& progress, const channel_backlog& backlog) {
+    const auto due_at = linger_.due_at(
+        progress.delivered ? backlog.last.number - progress.delivered->number : backlog.count);
+    if (due_at <= last_pass_ || progress.has_unfinished_batch) return false;
+    wake_at(due_at);
+    return true;
   }
 
   /// Erases the delivered messages of all channels of `partition` in one later log entry.
@@ -413,8 +430,9 @@ class relay final : public node_actor {
           if (reply == nullptr) return end(progress, relay_retry_delay);
           const auto through = (*reply)->getThrough();
           const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
+          progress.has_unfinished_batch = through.getNumber() != last_number;
           progress.fetch_count =
-              std::clamp(2 * (through.getNumber() == last_number ? progress.fetch_count : handled),
+              std::clamp(2 * (progress.has_unfinished_batch ? handled : progress.fetch_count),
                          messages_per_fetch_min, messages_per_fetch_max);
           if ((*reply)->getIsPostponed()) return end(progress, postponed_delay());
           if (through.getNumber() > 0) {
@@ -556,6 +574,7 @@ class relay final : public node_actor {
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
   std::set<work_type> exported_types_;  ///< The types that have gauges, which must return to 0.
+  delivery_linger linger_;
   std::optional<time_point> next_pass_;
   time_point last_pass_;
   std::uint64_t pass_count_ = 0;

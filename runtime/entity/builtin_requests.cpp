@@ -75,6 +75,7 @@ class outbox_step {
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
     dispatcher_.finish();
+    if (outbox_.has_sent()) owner_.unawaited_sends = 0;
     report_events();
   }
 
@@ -343,7 +344,10 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
           owner.index.with(
               partition, [&](partition_work& work) { work.read_count += is_read(owner, request); });
         node_environment environment{*host, owner, partition};
-        dispatcher{environment, view}.invoke(request, reply);
+        dispatcher handlers{environment, view};
+        handlers.invoke(request, reply);
+        if (handlers.hidden_records().has_sent())
+          owner.unawaited_sends = request.getAcceptsLateReply() ? 0 : owner.unawaited_sends + 1;
       },
       [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
   requests.push_back(builtin_request<OutboxRequest>(

@@ -132,6 +132,7 @@ void outbox::send(std::string_view to_service, std::uint32_t to, const message_f
   auto bytes = next_message(section::tail, channel, fill);
   const auto number = stored_message(bytes)->getNumber();
   put(section::message, message_name(channel, number), std::move(bytes));
+  has_sent_ = true;
 }
 
 void outbox::answer(message::StoredMessage::Reader pending, const message_filler& set_result) {

@@ -93,7 +93,7 @@ struct Request {
   # the request changes have this digest (etag). 0 means no precondition.
   keyHash @5 :UInt64;
   # A prefetch hint: understudy::key_hash() of the record that the request will probably access. A
-  # wrong hint only costs time. If 0, the replica asks the service for the request's keys.
+  # wrong hint only costs time. 0 means no hint.
   cacheReply @6 :Bool;
   # If true, the reply is cached for retries even if the request is read-only. Needed when a later
   # request of the batch changes the records that this request reads: re-executing the read after a

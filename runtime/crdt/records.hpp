@@ -79,7 +79,7 @@ class record_store {
   std::size_t large_slot_bytes(std::string_view key) const {
     return siblings_.large_slot_bytes(key);
   }
-  /// Prefetches the records with these key_hash() values. See prefetch_keys().
+  /// Prefetches the records with these key_hash() values. See state::prefetch().
   void prefetch(std::span<const std::uint64_t> hashes) const { siblings_.prefetch(hashes); }
   /// Returns all concurrent versions of a record, starting with the version that reads return.
   /// Returns an empty vector for a record whose parts merge independently (see cells_of()).

@@ -127,7 +127,7 @@ std::size_t sibling_store::large_slot_bytes(std::string_view key) const {
 }
 
 void sibling_store::prefetch(std::span<const std::uint64_t> hashes) const {
-  prefetch_keys(*state_, hashes);
+  state_->prefetch(hashes);
 }
 
 std::optional<sibling_store::record_summary> sibling_store::find(std::string_view key) const {

@@ -81,7 +81,7 @@ class sibling_store {
   std::uint64_t bytes() const { return state_->bytes(); }
   /// See understudy::large_slot_bytes().
   std::size_t large_slot_bytes(std::string_view key) const;
-  /// Prefetches the records with these key_hash() values. See prefetch_keys().
+  /// Prefetches the records with these key_hash() values. See state::prefetch().
   void prefetch(std::span<const std::uint64_t> hashes) const;
   /// Scans like state::scan(), and calls visit(key, record_summary) for each record.
   template <class F>

@@ -229,8 +229,9 @@ execution_result execute(const service& target, message::Request::Reader request
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
       return {{}, foreign_write_rejection(target, guard, type->label, declared)};
     }
-    budget.check_message(reply, size_in_bytes(reply));
-    return {to_bytes(reply)};
+    auto bytes = to_bytes(reply);
+    budget.check_message(reply, bytes.size());
+    return {std::move(bytes)};
   } catch (...) {
     return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
   }

@@ -2,6 +2,7 @@
 
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/memory_admission.hpp"
+#include "actors/replica/prefetch.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -86,6 +87,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
   auto& bytes = slice.progress.reply_bytes;
   const bool is_restoring = is_restore_marker(base.get(restore_marker_key));
   while (const auto next = slice.next()) {
+    prefetch_records(base, requests, next->position);
     const auto request = requests[next->position];
     auto refusal = is_restoring ? reject_during_restore(request) : std::nullopt;
     if (next->refusal != nullptr) refusal = *next->refusal;

@@ -4,6 +4,7 @@
 #include "actors/replica/disk_admission.hpp"
 #include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
+#include "actors/replica/prefetch.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -93,6 +94,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto outcome_of_expiry =
       slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
   while (const auto next = slice.next()) {
+    prefetch_records(uncommitted_, requests, next->position);
     const auto request = requests[next->position];
     const request_sequence sequence{request.getSequence()};
     if (!session_known)
@@ -234,6 +236,15 @@ request_batch::reply_type request_batch::run_handler(session_id session,
         {message::Reason::PRECONDITION_FAILED,
          "a record that the request changes has been modified since the If-Match ETag was issued"});
   auto& bytes = outcome.reply;
+  // Log the outcome even of a write that changed no record. Otherwise an in-flight retry could be
+  // executed again, with a different effect, after the client has accepted this reply. Only
+  // read-only requests need no log entry.
+  const bool must_log = request.getCacheReply() && !limits.disk_full;
+  const bool repeatable = !view.has_changes() && !must_log &&
+                          (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
+  if (repeatable)
+    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
+            nullptr,  view.required_commit()};
   std::optional<small_message_builder> body;  // A copy of an async request, for the loss journal.
   if (mode == acknowledgement::async && view.has_changes()) try {
       body.emplace().getRoot<capnp::AnyPointer>().set(request.getBody());
@@ -246,15 +257,6 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (total_bytes > limits.request_bytes)
     return reject(session, sequence,
                   {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
-  // Log the outcome even of a write that changed no record. Otherwise an in-flight retry could be
-  // executed again, with a different effect, after the client has accepted this reply. Only
-  // read-only requests need no log entry.
-  const bool must_log = request.getCacheReply() && !limits.disk_full;
-  const bool repeatable = !view.has_changes() && !must_log &&
-                          (view.is_read_only() || mutant(bug::no_op_outcome_not_logged));
-  if (repeatable)
-    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(bytes),
-            nullptr,  view.required_commit()};
   // On a full disk, delete-only requests may use a reserve, because deleting is how users free
   // space. Writes without effect, such as polling for a lock, must leave enough of the reserve
   // unused.

@@ -39,6 +39,7 @@ class uncommitted_state {
   };
   lookup_result lookup(std::string_view key) const;
   record_bytes get(std::string_view key) const { return lookup(key).bytes; }
+  void prefetch(std::span<const std::uint64_t> hashes) const { store_.state->prefetch(hashes); }
   /// Returns the revision number of `key` (record_revisions.hpp).
   std::uint64_t revision(std::string_view key, bool exists) const {
     return revisions_.revision(key, exists);

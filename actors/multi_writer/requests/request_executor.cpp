@@ -4,6 +4,7 @@
 #include "actors/replica/disk_admission.hpp"
 #include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
+#include "actors/replica/prefetch.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
@@ -25,7 +26,6 @@ using request_state = executed_requests::request_state;
 
 /// An upper bound for the part of an entry that is neither a change nor a reply.
 constexpr std::size_t entry_overhead_bytes = 4096;
-constexpr unsigned prefetch_window = 32;
 
 /// Turns `reply` into a rejection. Returns no entry.
 crdt::dot reject(request_reply& reply, rejection reason) {
@@ -54,30 +54,6 @@ std::uint64_t request_fingerprint(message::Request::Reader request) {
 bool is_repeatable(const tracking_view& view, const message::Request::Reader& request) {
   return !view.has_changes() && view.is_read_only() &&
          (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
-}
-
-/// Prefetches the records of the next requests, starting at `first`, to overlap cache misses.
-void prefetch_records(const service& target, const store& local_store,
-                      capnp::List<message::Request>::Reader requests, unsigned first) {
-  constexpr unsigned requests_min = 8;
-  const auto last = std::min(first + prefetch_window, requests.size());
-  if (last - first < requests_min) return;
-  std::vector<std::uint64_t> hashes;
-  hashes.reserve(last - first);
-  for (auto i = first; i < last; ++i) {
-    const auto request = requests[i];
-    if (request.getKeyHash() != 0) {
-      hashes.push_back(request.getKeyHash());
-      continue;
-    }
-    const auto* type = target.find(request.getType());
-    if (type == nullptr || !type->keys_of) continue;
-    try {
-      for (const auto& key : type->keys_of(request.getBody()).keys) hashes.push_back(key_hash(key));
-    } catch (...) {  // The handler reports the malformed request.
-    }
-  }
-  local_store.records().prefetch(hashes);
 }
 
 /// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
@@ -158,7 +134,7 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
   while (const auto next = slice.next()) {
     const auto i = next->position;
     batch.refusal = batch.reject_all ? &*batch.reject_all : next->refusal;
-    if (i % prefetch_window == 0) prefetch_records(group_.service, store_, list, i);
+    prefetch_records(store_.records(), list, i);
     auto& reply = replies.emplace_back();
     reply.sequence = {list[i].getSequence()};
     const auto entry = execute_once(batch, list[i], reply);

@@ -121,7 +121,7 @@ class memory_state final : public state {
     for_each_prefetched(hashes_,
                         [&](std::size_t index) { apply_change(changes[index], hashes_[index]); });
   }
-  void prefetch(std::span<const std::uint64_t> hashes) const {
+  void prefetch(std::span<const std::uint64_t> hashes) const override {
     // Each pass reads the memory that the previous pass prefetched. Separate passes give the
     // prefetches time to complete.
     for (const auto hash : hashes) tables_->prefetch(slot_of_hash(hash));
@@ -250,10 +250,6 @@ std::unique_ptr<state> make_memory_state() {
 
 std::size_t large_slot_bytes(const state& records, std::string_view key) {
   return static_cast<const memory_state&>(records).large_slot_bytes(key);
-}
-
-void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes) {
-  static_cast<const memory_state&>(records).prefetch(hashes);
 }
 
 }  // namespace understudy

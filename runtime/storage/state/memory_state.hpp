@@ -9,7 +9,6 @@
 #include "runtime/storage/state/state.hpp"
 
 #include <memory>
-#include <span>
 #include <string_view>
 
 namespace understudy {
@@ -20,9 +19,5 @@ std::unique_ptr<state> make_memory_state();
 /// record counts 256 bytes more than it has, so that the result also measures the time to visit the
 /// slot. `records` must have been created by make_memory_state().
 std::size_t large_slot_bytes(const state& records, std::string_view key);
-
-/// Prefetches the records with these key_hash() values into the CPU cache, so that the cache misses
-/// of the following lookups overlap. `records` must have been created by make_memory_state().
-void prefetch_keys(const state& records, std::span<const std::uint64_t> hashes);
 
 }  // namespace understudy

@@ -68,6 +68,9 @@ class state {
 
   virtual ~state() = default;
   virtual record_bytes get(std::string_view key) const = 0;
+  /// Loads the records with these key_hash() values into the CPU cache, so that the cache misses of
+  /// the following lookups overlap. Only a hint.
+  virtual void prefetch(std::span<const std::uint64_t>) const {}
   /// Applies the changes of one log entry, in order. The changes may point into this state's own
   /// records.
   virtual void apply(std::span<const state_change> changes, const entry_id& entry) = 0;

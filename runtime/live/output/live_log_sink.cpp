@@ -1,5 +1,6 @@
 #include "runtime/live/output/live_log_sink.hpp"
 
+#include "runtime/json/json.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/posix/posix_error.hpp"
 #include "runtime/printable.hpp"
@@ -20,24 +21,6 @@ std::string without_audit_prefix(std::string text, std::size_t from = 0) {
   return text;
 }
 
-// Returns `text` as a quoted JSON string. Control characters and non-ASCII bytes are escaped, so
-// that data from a peer can neither forge a log line nor produce invalid UTF-8.
-std::string json_string(std::string_view text) {
-  std::string out = "\"";
-  for (char c : text) {
-    auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (byte < 0x20 || byte >= 0x7f) {
-      out += fmt::format("\\u{:04x}", byte);
-    } else {
-      out += c;
-    }
-  }
-  return out + '"';
-}
-
 bool is_plain_text(std::string_view text) {
   if (text.empty()) return false;
   for (char c : text) {
@@ -53,17 +36,16 @@ std::string text_line(std::string_view summary, std::initializer_list<log_field>
     line += ' ';
     line += field.name;
     line += '=';
-    line += is_plain_text(field.value) ? field.value : json_string(field.value);
+    line += is_plain_text(field.value) ? field.value : to_json(field.value);
   }
   return line;
 }
 
 std::string json_line(const log_style& style, severity level, std::string_view summary,
                       std::initializer_list<log_field> fields) {
-  auto line = "\"level\":" + json_string(name_of(level)) + ",\"node\":" + json_string(style.node) +
-              ",\"message\":" + json_string(summary);
-  for (const auto& field : fields)
-    line += "," + json_string(field.name) + ":" + json_string(field.value);
+  auto line = "\"level\":" + to_json(name_of(level)) + ",\"node\":" + to_json(style.node) +
+              ",\"message\":" + to_json(summary);
+  for (const auto& field : fields) line += "," + to_json(field.name) + ":" + to_json(field.value);
   return line;
 }
 

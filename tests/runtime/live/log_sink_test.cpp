@@ -26,12 +26,17 @@ TEST(LiveLogSink, WritesFieldsAsNameAndValue) {
 
 TEST(LiveLogSink, EscapesValuesToPreventLogInjection) {
   EXPECT_EQ(format_log_line({}, severity::info, "refused", {{"name", "x\ny z"}}),
-            "refused name=\"x\\u000ay z\"");
+            "refused name=\"x\\ny z\"");
 }
 
 TEST(LiveLogSink, WritesJsonFields) {
   EXPECT_EQ(format_log_line({.json = true, .node = "a"}, severity::warning, "w", {{"k", "\"v\""}}),
             R"("level":"warning","node":"a","message":"w","k":"\"v\"")");
+}
+
+TEST(LiveLogSink, KeepsUtf8TextInJson) {
+  EXPECT_EQ(format_log_line({.json = true, .node = "a"}, severity::info, "Zo\u00eb\xff", {}),
+            "\"level\":\"info\",\"node\":\"a\",\"message\":\"Zo\u00eb\ufffd\"");
 }
 
 TEST(LiveLogSink, WritesEachEventAsOneLineWithoutControlCharacters) {

@@ -50,7 +50,8 @@ constexpr std::string_view openapi_frame = R"json({
       "500": {"description": "The handler has a bug."},
       "503": {"description": "The request was not executed. Retry it, on any node."},
       "504": {"description": "The outcome is unknown. Retry the request under the same Idempotency-Key."},
-      "507": {"description": "The cluster has no memory for the write. Nothing has changed."}
+      "507": {"description": "The cluster has no memory for the write. Nothing has changed."},
+      "default": {"description": "The node refuses the HTTP request itself, for example as too slow (408), compressed (415) or for its large headers (431)."}
     }
   }
 })json";

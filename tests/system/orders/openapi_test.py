@@ -47,6 +47,9 @@ def test_document(cluster):
     call("order/{key}/Place", "o", {"sku": "tea", "count": 1, "total": 1}, 200)
     accepted = call("order/{key}/Place", "p", {"sku": "tea", "count": 1, "total": 2000}, 202)
     call("order/{key}/Place", "p", None, 202, "?id=" + accepted["id"])
+    path = "/api/v1/services/orders/product/{key}/Restock"
+    status, error = cluster.request("a", "POST", path.format(key="tea"), {}, {"Content-Encoding": "gzip"})
+    check((status, is_valid(error, document["paths"][path]["post"]["responses"]["default"])), (415, True), "an error of HTTP")
     assert not any("Reserve" in path or "partners" in path for path in document["paths"]), "a private message is described"
 
 

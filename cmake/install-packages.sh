@@ -10,7 +10,7 @@ set -eu
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
   echo "This system has no apt, so nothing is installed. The build needs the equivalents of these Debian packages:"
   echo "$*" | fold -s -w 100 | sed 's/^/  /'
-  echo "CAF must have version 0.17. docs/reference/dependencies.md lists the libraries and their versions."
+  echo "CAF must have version 0.17, or 1.x from 1.1 on. docs/reference/dependencies.md lists the libraries and their versions."
   exit 0
 fi
 

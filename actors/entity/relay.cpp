@@ -21,6 +21,8 @@ using namespace std::chrono_literals;
 
 /// The longest time for which a pass waits for the steps of the previous pass.
 constexpr duration relay_pass_delay_max = 30ms;
+/// The time between two passes while messages linger.
+constexpr duration lingering_pass_interval = 15ms;
 /// The time for which delivered messages stay in the outbox, so that one log entry erases many.
 constexpr duration relay_acknowledge_delay = 200ms;
 constexpr duration relay_retry_delay = 100ms;
@@ -105,7 +107,7 @@ class relay final : public node_actor {
              on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
                if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
              })}},
-        {[this](const wake_relay&) { wake_at(now()); },
+        {[this](const wake_relay&) { on_new_work(); },
          [this](const partition_leader& current) { on_leader_changed(current); },
          [this](const node_status_changed& change) {
            is_alive_[change.node] = change.state == node_state::alive;
@@ -126,6 +128,11 @@ class relay final : public node_actor {
       if (next_pass_ == time) pass();
     };
     time <= now() ? defer(run) : after(time - now(), run);
+  }
+
+  /// While messages linger, a pass after each commit would visit all channels and start nothing.
+  void on_new_work() {
+    wake_at(std::max(now(), std::min(linger_.due_at(1), last_pass_ + lingering_pass_interval)));
   }
 
   /// Starts all work that is ready.
@@ -379,7 +386,7 @@ class relay final : public node_actor {
           if (found == partitions_[partition].channels.end()) return;
           found->second.is_acknowledging = false;
           if (reply && found->second.delivered == delivered) found->second.delivered.reset();
-          if (found->second.delivered) wake_at(now());
+          if (found->second.delivered) on_new_work();
         });
   }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures entities with three node processes of the test program `courier` on loopback.
 
-Usage: tests/bench/entity/measure.py BUILD_DIRECTORY [rates] [timers] [latency] [watchers] [backlog]
+Usage: tests/bench/entity/measure.py BUILD_DIRECTORY [timers] [latency] [watchers] [backlog]
 
 Requires wrk and the ports 7561 to 7583. Each measurement starts a new cluster, and the script stops
 the processes that it has started.
@@ -83,20 +83,6 @@ def rate_of(load):
 
 
 ADD = ("sink/kKEY/Add", '{"amount":1}')
-
-
-def rates():
-    with cluster(1):
-        print("call, 1 partition, at node 1 (leader: %d):" % leader(), *(f"{rate_of(start_load(1, *ADD)):.0f}/s" for _ in range(3)))
-    with cluster(4):
-        for _ in range(3):
-            load = start_load(1, "source/kKEY/Emit", '{"to":"rKEY","asNote":true}')
-            samples = []
-            while load[0].poll() is None:
-                samples.append(outbox(2))
-                time.sleep(0.25)
-            print(f"call that sends, 4 partitions: {rate_of(load):.0f}/s; outbox at most",
-                  max(each["messages"] for each in samples), "messages and", max(each["oldest_ms"] for each in samples), "ms")
 
 
 def cpu_percent(nodes, seconds=10):
@@ -201,7 +187,7 @@ def backlog():
 
 
 if __name__ == "__main__":
-    measurements = {each.__name__: each for each in (rates, timers, latency, watchers, backlog)}
+    measurements = {each.__name__: each for each in (timers, latency, watchers, backlog)}
     if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(measurements):
         sys.exit(__doc__)
     for name in sys.argv[2:] or measurements:

@@ -1,11 +1,15 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Measures calls, messages and orders on three node processes with fsync, and prints them relative to each other.
 
-Usage: tests/bench/entity/speed.py BUILD_DIRECTORY [--rounds N] [--seconds S] [--plot FILE.svg] [--no-build]
+Usage: tests/bench/entity/speed.py BUILD_DIRECTORY [--rounds N] [--seconds S] [--no-build] [MODE]
 
 The entities are those of race/, which the script builds against an installation of BUILD_DIRECTORY. All clusters run during
 the whole measurement, and take turns. Node a leads every partition of the clusters with one partition, and gets the load.
---plot draws latency against offered load instead. Requires wrk and redis-benchmark, and for --plot matplotlib and open_loop.
+Requires wrk and redis-benchmark. A MODE selects another measurement:
+
+  --plot FILE.svg       draws latency against offered load; requires matplotlib and the target open_loop
+  --restate DIRECTORY   compares with Restate, after `npm install @restatedev/restate-server @restatedev/restate-sdk` in DIRECTORY
+  --kv PROGRAM          compares kv with the kv of another commit
 """
 import argparse, contextlib, itertools, json, pathlib, re, statistics, subprocess, sys, time
 
@@ -13,6 +17,7 @@ sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "support"))
 from cluster import Cluster
+from restate import running_restate
 
 RUNNER, ORDERS = "/api/v1/services/race/runner/", "/api/v1/services/orders/"
 AMOUNT, ORDER = '{"amount":1}', '{"sku":"tea","count":1,"total":20}'
@@ -55,19 +60,19 @@ def wrk(cluster, path, body, clients, keys=100_000):
     """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again."""
     script = cluster.directory / "load.lua"
     before, after = path.split("KEY")
-    tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
+    tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
                       "done = function(s, l) print('result', s.requests / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
-    output = subprocess.check_output(["wrk", "-t1", f"-c{clients}", f"-d{options.seconds}s", "-s", script, cluster.url("a")], text=True)
+    output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{options.seconds}s", "-s", script, cluster.url("a")], text=True)
     if re.search("Non-2xx|Socket errors", output):
         sys.exit("some requests failed:\n" + output)
     return [float(each) for each in output.split("result")[1].split()]
 
 
-def set_rate(cluster, clients, pipeline, count):
+def redis_rate(cluster, command, clients, pipeline, count):
     output = subprocess.check_output(f"redis-benchmark -p {cluster.redis_ports['a']} -c {clients} -P {pipeline} -n {count * options.seconds} "
-                                     "-t set -d 128 -r 100000 --csv".split(), text=True, stderr=subprocess.DEVNULL)
-    return float(re.search(r'"SET","([\d.]+)"', output)[1])
+                                     f"-t {command} -d 128 -r 100000 --csv".split(), text=True, stderr=subprocess.DEVNULL)
+    return float(re.search(r'ET","([\d.]+)"', output)[1])
 
 
 def race_seconds(cluster, chains, hops):
@@ -82,8 +87,8 @@ def embedded_rate(cluster):
     return float(cluster.processes["a"].stdout.readline())
 
 
-def order_path():
-    return f"{ORDERS}order/o{next(prefixes)}-KEY/Place"
+def order_path(service=ORDERS):
+    return f"{service}order/o{next(prefixes)}-KEY/Place"
 
 
 def restock(cluster):
@@ -95,12 +100,12 @@ def measure_round(one, twelve, kv, embedded, orders):
     _, call_ms, call_p99_ms = wrk(one, RUNNER + "KEY/Add", AMOUNT, 1)
     hop_ms, hop_of_twelve_ms = (race_seconds(cluster, 1, 1000) for cluster in (one, twelve))
     calls = wrk(one, RUNNER + "KEY/Add", AMOUNT, 64)[0]
-    sets = set_rate(kv, 64, 1, 40_000)
+    sets = redis_rate(kv, "set", 64, 1, 40_000)
     messages = 100_000 / race_seconds(twelve, 1000, 100)
     plain = wrk(twelve, RUNNER + "KEY/Add", AMOUNT, 64)[0]
     sending = wrk(twelve, RUNNER + "KEY/Pay", AMOUNT, 64)[0]
     drain(twelve)
-    pipelined, embedded_calls = set_rate(kv, 50, 16, 150_000), embedded_rate(embedded)
+    pipelined, embedded_calls = redis_rate(kv, "set", 50, 16, 150_000), embedded_rate(embedded)
     return {"one client's call, median, ms": call_ms, "its p99, relative to the median": call_p99_ms / call_ms,
             "one hop, 1 partition, ms": hop_ms, "  relative to a call": hop_ms / call_ms,
             "one hop, 12 partitions, ms": hop_of_twelve_ms, "  relative to a call ": hop_of_twelve_ms / call_ms,
@@ -123,7 +128,45 @@ def print_table(race, stack):
     before = clusters[1].cpu_seconds("a")
     time.sleep(5)
     print(f"an idle node with 12 partitions uses {(clusters[1].cpu_seconds('a') - before) * 20:.1f} % of a core")
-    rounds = [measure_round(*clusters) for _ in range(options.rounds)]
+    print_rounds(lambda: measure_round(*clusters))
+
+
+def compared(name, own, other):
+    return {name: own, name + ", the other": other, name + ", ratio": own / other}
+
+
+def compare_with_restate(race, stack):
+    calls, orders, restate = map(stack.enter_context, (
+        running(race, "race"), running(options.build / "bin/orders", "orders"), running_restate(options.restate)))
+    for cluster in calls, orders:
+        wait_for_leaders(cluster)
+    restock(orders)
+    add = lambda: (wrk(calls, RUNNER + "KEY/Add", AMOUNT, 64)[0], wrk(restate, "/runner/KEY/Add", AMOUNT, 64)[0])
+
+    def place(clients, figure):
+        figures = wrk(orders, order_path(), ORDER, clients, 10**9), wrk(restate, order_path("/"), ORDER, clients, 10**9)
+        wrk(restate, order_path("/"), ORDER, 1, 10**9)  # Restate finishes the orders that wrk has left.
+        return [each[figure] for each in figures]
+
+    measure = lambda: (compared("calls, 64 clients, per second", *add()) | compared("one order, median, ms", *place(1, 1))
+                       | compared("orders, 64 clients, per second", *place(64, 0)))
+    measure()  # Warms up the compiler of Node.js.
+    print_rounds(measure)
+
+
+def compare_with_kv(stack):
+    clusters = [stack.enter_context(running(program, "kv")) for program in (options.build / "bin/kv", options.kv)]
+    for cluster in clusters:
+        wait_for_leaders(cluster)
+    # One load after the other, because a cluster goes on writing snapshots after its turn of SETs.
+    for name, *load in (("SET, 64 clients", "set", 64, 1, 15_000), ("pipelined SET", "set", 50, 16, 60_000),
+                        ("pipelined GET", "get", 50, 16, 150_000)):
+        print_rounds(lambda: compared(name + ", per second", *(redis_rate(cluster, *load) for cluster in clusters)))
+
+
+def print_rounds(measure):
+    """Prints the median and the range of each figure that `measure` returns."""
+    rounds = [measure() for _ in range(options.rounds)]
     for name in rounds[0]:
         values = [each[name] for each in rounds]
         text = lambda value: f"{value:,.0f}" if value > 100 else f"{value:.2f}"
@@ -141,7 +184,7 @@ def plot(race):
             if service == "orders":
                 restock(cluster)
             highest = wrk(cluster, path(), body, 256, keys)[0]
-            rates, results = [round(highest * share) for share in (0.05, 0.2, 0.4, 0.6, 0.8, 0.9, 1, 1.2, 1.5)], []
+            rates, results = [round(highest * share) for share in (0.05, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 2.5)], []
             for rate in rates:
                 drain(cluster)
                 load = [options.build / "tests/open_loop", path(), body, keys, rate, options.seconds, cluster.ports["a"]]
@@ -153,18 +196,23 @@ def plot(race):
         panel.yaxis.set_major_formatter("{x:g}")
         panel.minorticks_off()
         right = panel.twinx()
-        right.set(ylabel="successful per second", ylim=(0, 1.5 * highest))
+        right.set(ylabel="successful per second", ylim=(0, rates[-1]))
         panel.legend(handles=panel.lines[:] + right.plot(rates, [each["succeeded_per_s"] for each in results], "k:", label="successful"))
     figure.savefig(options.plot, metadata={"Date": None, "Creator": None})
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("build", type=lambda text: pathlib.Path(text).resolve())
+    for name in "build", "--plot", "--restate", "--kv":
+        parser.add_argument(name, type=lambda text: pathlib.Path(text).resolve())
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2)
-    parser.add_argument("--plot")
     parser.add_argument("--no-build", action="store_true")
     options = parser.parse_args()
     with contextlib.ExitStack() as exits:
-        plot(build_race()) if options.plot else print_table(build_race(), exits)
+        if options.kv:
+            compare_with_kv(exits)
+        elif options.plot:
+            plot(build_race())
+        else:
+            (compare_with_restate if options.restate else print_table)(build_race(), exits)

@@ -71,8 +71,9 @@ class steps : public entity<State> {
       return [function](detail::invocation& run, const auto&... texts) {
         Derived receiver;
         detail::receiver_access::attach<entity<State>>(receiver, run);
-        if constexpr (sizeof...(texts) == 0)
-          (receiver.*function)();
+        // clang checks both branches before it knows `texts`, so the type of `function` decides.
+        if constexpr (std::is_invocable_v<decltype(function), Derived&>)
+          (receiver.*function)(texts...);
         else
           (receiver.*function)(ending{texts...});
       };

@@ -74,6 +74,11 @@ void http_exchange::abandon() {
     callback();
 }
 
+const http_response& internal_error_response() {
+  static const auto response = http_error(500, "internal error");
+  return response;
+}
+
 void http_exchange::close() {
   abandon();
   on_change = nullptr;
@@ -195,7 +200,7 @@ void http_reply::run(const std::function<void()>& job) const {
   try {
     job();
   } catch (...) {
-    send(http_error(500, "internal error"));
+    send(internal_error_response());
   }
 }
 

@@ -51,6 +51,9 @@ class http_mailbox {
   bool closed_ = false;
 };
 
+/// Returns the response for a handler that has thrown, or has dropped its reply.
+const http_response& internal_error_response();
+
 /// The progress of the response to one request. The handler changes the exchange through an
 /// http_reply, from any thread. The connection reads the exchange on the socket thread.
 struct http_exchange {
@@ -70,7 +73,7 @@ struct http_exchange {
 
   std::mutex mutex;  ///< Guards all members except `on_change` and `on_disconnect`.
   phase state = phase::waiting;
-  http_response response = http_error(500, "internal error");
+  http_response response = internal_error_response();
   std::optional<std::chrono::milliseconds> fallback_timeout;
   bool is_abandoned = false;
   bool is_long_poll = false;

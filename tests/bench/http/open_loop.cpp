@@ -1,6 +1,7 @@
 // An open-loop HTTP load: starts calls at a fixed rate, whatever the server does.
 // A client closes its connection after 1 s without a response. After a timeout or an error, the
-// client retries at once, up to three attempts in all. overload.py and speed.py run the program.
+// client retries at once, up to three attempts in all. An attempt is dropped if all connections
+// are busy. overload.py and speed.py run the program.
 //
 // Usage: open_loop PATH BODY KEYS CALLS_PER_SECOND SECONDS PORT...
 // KEY in the path and in the body stands for a number that counts up to KEYS, and then starts
@@ -28,6 +29,8 @@ using steady = std::chrono::steady_clock;
 
 constexpr auto client_timeout = 1s;
 constexpr int attempts_max = 3;
+/// Four times what a node accepts. Without a bound, the program would run out of ports.
+constexpr std::size_t connections_max = 4096;
 
 class open_loop {
  public:
@@ -54,10 +57,10 @@ class open_loop {
       return latencies_ms_.empty() ? 0 : latencies_ms_[latencies_ms_.size() * percent / 100];
     };
     std::printf(
-        R"({"succeeded_per_s":%.0f,"rejected":%zu,"timed_out":%zu,"disconnected":%zu,"p50_ms":%.1f,"p99_ms":%.1f})"
+        R"({"succeeded_per_s":%.0f,"rejected":%zu,"timed_out":%zu,"disconnected":%zu,"dropped":%zu,"p50_ms":%.1f,"p99_ms":%.1f})"
         "\n",
         static_cast<double>(latencies_ms_.size()) / seconds, rejected_, timed_out_, disconnected_,
-        percentile(50), percentile(99));
+        dropped_, percentile(50), percentile(99));
   }
 
  private:
@@ -68,6 +71,7 @@ class open_loop {
   };
 
   void start_attempt(int number) {
+    if (attempts_.size() == connections_max) return (void)++dropped_;
     const bool is_new = idle_.empty();
     const int socket = is_new ? connect() : idle_.back();
     if (!is_new) idle_.pop_back();
@@ -162,7 +166,8 @@ class open_loop {
   std::vector<int> retries_;  ///< The numbers of the attempts that are due.
   steady::time_point next_expiry_;
   std::vector<double> latencies_ms_;
-  std::size_t connections_ = 0, requests_ = 0, rejected_ = 0, timed_out_ = 0, disconnected_ = 0;
+  std::size_t connections_ = 0, requests_ = 0;
+  std::size_t rejected_ = 0, timed_out_ = 0, disconnected_ = 0, dropped_ = 0;
 };
 
 }  // namespace

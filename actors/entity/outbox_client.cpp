@@ -41,6 +41,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
        is_scan = request.isRebuildIndex(), only_reclaims = request.getOnlyReclaims(),
        kind = service + '/' + std::to_string(partition) + '/' +
               std::to_string(static_cast<int>(request.which()))](const call_outcome& result) {
+        --pending_count_;
         if (result.kind != outcome_kind::done) {
           // A scan is expected to fail while the local replica starts.
           if (is_scan ? result.reason == message::Reason::FAILED ||
@@ -49,13 +50,14 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
             report_blocked(group + ": " + result.text, {}, kind);
           return on_reply(nullptr);
         }
-        if (!only_reclaims) forget_failures(kind);
         const outbox_reply reply{result.reply};
+        if (!only_reclaims && !reply->getIsPostponed()) forget_failures(kind);
         for (const auto event : reply->getEvents())
           relay_.node().ports.log->write(severity::event, event.cStr());
         if (reply->hasBlocked()) report_blocked(reply->getBlocked(), {});
         on_reply(&reply);
       };
+  ++pending_count_;
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
                              std::move(on_outcome), options});
 }

@@ -30,6 +30,8 @@ class outbox_client {
   /// Submits a request to a partition of any service, with explicit options.
   void submit_to(const std::string& service, std::uint32_t partition, const submit_options& options,
                  const request_filler& fill, reply_handler on_reply);
+  /// Returns the number of submitted requests that have no outcome yet.
+  std::size_t pending_count() const { return pending_count_; }
 
   /// Logs `reason` as an event, unless it was reported recently, and shows it in the node's status
   /// until no retry has repeated it for a while. The next retry is due after `retry_delay`. The
@@ -57,6 +59,7 @@ class outbox_client {
   node_actor& relay_;
   const hosted_service& owner_;
   gateway_client gateways_;
+  std::size_t pending_count_ = 0;
   std::map<std::string, obstacle> obstacles_;  ///< By reason.
 };
 

@@ -19,7 +19,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The longest time for which a pass waits for the steps of the previous pass.
+/// How long a pass waits for each unfinished step of the previous pass, and for all of them.
+constexpr duration relay_pass_delay_per_step = 3ms;
 constexpr duration relay_pass_delay_max = 30ms;
 /// The time between two passes while messages linger.
 constexpr duration lingering_pass_interval = 15ms;
@@ -33,6 +34,9 @@ constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
 constexpr std::uint64_t messages_per_fetch_min = 8;
 constexpr std::uint64_t messages_per_fetch_max = 1024;
+/// The channels grow with the square of the partitions, and must leave most of a gateway's pending
+/// requests to the clients. A gateway rejects a batch beyond its limit as a whole, at every retry.
+constexpr std::size_t channel_requests_max = 4096;
 
 /// One step that is in flight, or that waits for its retry.
 struct relay_step {
@@ -119,9 +123,11 @@ class relay final : public node_actor {
   // -- Scheduling
 
   /// Schedules a pass at `time`, or after the steps of the previous pass (Nagle's algorithm). An
-  /// idle relay thus starts at once. Under load, messages collect and share log entries.
+  /// idle relay thus starts at once. Under load, messages collect and share log entries. The wait
+  /// shrinks as the steps end, so that one slow receiver does not set the pace of all channels.
   void wake_at(time_point time) {
-    if (open_steps_ > 0) time = std::max(time, last_pass_ + relay_pass_delay_max);
+    time = std::max(
+        time, last_pass_ + std::min(open_steps_ * relay_pass_delay_per_step, relay_pass_delay_max));
     if (next_pass_ && *next_pass_ <= time) return;
     next_pass_ = time;
     const auto run = [this, time] {
@@ -331,14 +337,16 @@ class relay final : public node_actor {
     for (const auto& [channel, backlog] : backlogs) {
       auto& progress = channels[channel];
       // Delivered messages still count towards the outbox's limit, and still hold up fan-outs. A
-      // large backlog is therefore erased at once.
-      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4;
+      // large backlog is therefore erased at once, in steps that fit into a full disk's reserve.
+      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
+                                         backlog.count <= messages_per_fetch_max;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
       if (may_acknowledge_later &&
           (progress.delivered == backlog.last || lingers(progress, backlog)))
         continue;
-      if (!try_start(progress)) continue;
-      if (!std::exchange(progress.has_unfinished_batch, true)) linger_.on_delivery();
+      if (!has_room_for_request() || !try_start(progress)) continue;
+      if (!std::exchange(progress.has_unfinished_batch, true) && may_acknowledge_later)
+        linger_.on_delivery();
       const auto messages =
           owner_.index.next_messages(partition, channel, progress.delivered, progress.fetch_count,
                                      node().entity_host->batch_bytes());
@@ -347,6 +355,13 @@ class relay final : public node_actor {
       else
         fetch_messages(partition, channel);
     }
+  }
+
+  /// Returns true if a channel may submit a request now. Otherwise arranges a later pass.
+  bool has_room_for_request() {
+    if (client_.pending_count() < channel_requests_max) return true;
+    wake_at(now() + relay_retry_delay);
+    return false;
   }
 
   /// Returns true if the channel should collect more messages, and then arranges a later pass.
@@ -364,7 +379,8 @@ class relay final : public node_actor {
     after(relay_acknowledge_delay, [this, partition] {
       partitions_[partition].is_acknowledgement_scheduled = false;
       for (const auto& [channel, progress] : partitions_[partition].channels)
-        if (progress.delivered && !progress.is_acknowledging) acknowledge(partition, channel);
+        if (progress.delivered && !progress.is_acknowledging && has_room_for_request())
+          acknowledge(partition, channel);
     });
   }
 
@@ -391,11 +407,12 @@ class relay final : public node_actor {
   }
 
   /// Erases the delivered messages and fetches the next ones. Both requests share a batch, so their
-  /// outcomes arrive in order.
+  /// outcomes arrive in order. Even without a delivery, the first request moves the channel's head
+  /// past messages that are missing.
   void fetch_messages(std::uint32_t partition, const std::string& channel) {
     auto& progress = partitions_[partition].channels.at(channel);
     const auto delivered = progress.delivered;
-    if (delivered || owner_.is_multi_writer) acknowledge(partition, channel);
+    acknowledge(partition, channel);
     client_.fetch(
         partition,
         [&](auto request) {
@@ -405,7 +422,7 @@ class relay final : public node_actor {
         [this, partition, channel,
          had_delivered = delivered.has_value()](const outbox_reply* reply) {
           auto& fetching = partitions_[partition].channels.at(channel);
-          // If erasing has failed, as on a full disk, the fetched messages are old.
+          // If erasing has failed, the fetched messages are old.
           if (reply == nullptr || fetching.delivered) return end(fetching, relay_retry_delay);
           std::vector<capnp::Data::Reader> messages;
           for (const auto each : (*reply)->getRecords()) messages.push_back(each);
@@ -585,7 +602,7 @@ class relay final : public node_actor {
   std::optional<time_point> next_pass_;
   time_point last_pass_;
   std::uint64_t pass_count_ = 0;
-  std::size_t open_steps_ = 0;       ///< The running steps that the last pass has started.
+  int open_steps_ = 0;               ///< The running steps that the last pass has started.
   std::int64_t wall_offset_ms_ = 0;  ///< The wall time minus the monotonic time, at the last tick.
 };
 

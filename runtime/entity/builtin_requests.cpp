@@ -49,10 +49,7 @@ class outbox_step {
         set_records(reply_, outbox_.oldest_messages(request.getFetchMessages().cStr(),
                                                     request.getFetchCountMax()));
         break;
-      case OutboxRequest::ACKNOWLEDGE:
-        outbox_.acknowledge(request.getAcknowledge().getChannel().cStr(),
-                            request.getAcknowledge().getThrough());
-        break;
+      case OutboxRequest::ACKNOWLEDGE: acknowledge(request.getAcknowledge()); break;
       case OutboxRequest::DELIVER: deliver(request.getDeliver()); break;
       case OutboxRequest::FIRE_TIMERS:
         fire_timers(request.getFireTimers(), request.getOnlyReclaims());
@@ -86,6 +83,14 @@ class outbox_step {
       throw overload_error{"the local replica is not serving yet"};
     view_.read_only();
     owner_.index.continue_scan(partition_, view_);
+  }
+
+  /// Erases delivered messages. This frees space, and so may use the reserves like a delete.
+  void acknowledge(OutboxRequest::Acknowledge::Reader request) {
+    if (outbox_.acknowledge(request.getChannel().cStr(), request.getThrough()))
+      view_.use_reserve();
+    else
+      view_.read_only();
   }
 
   /// Changes a record that only this replica writes, so the write never conflicts.

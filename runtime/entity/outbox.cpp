@@ -220,7 +220,7 @@ std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
   return messages;
 }
 
-void outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
+bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Reader through) {
   const auto last = stored_position(get(section::tail, channel))->getNumber();
   const auto old_head = stored_position(get(section::head, channel))->getNumber();
   auto head = old_head;
@@ -231,9 +231,10 @@ void outbox::acknowledge(std::string_view channel, message::ChannelPosition::Rea
     if (is_after(*oldest, through)) break;
     erase(section::message, name);
   }
-  if (head == old_head) return;
+  if (head == old_head) return false;
   put(section::head, channel,
       serialize<message::ChannelPosition>([head](auto position) { position.setNumber(head); }));
+  return true;
 }
 
 std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {

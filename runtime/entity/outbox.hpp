@@ -72,7 +72,8 @@ class outbox {
   /// Returns the oldest messages of `channel`, up to `count_max` and the size of one batch.
   std::vector<record_bytes> oldest_messages(std::string_view channel, std::size_t count_max) const;
   /// Erases the messages of `channel` that are not after `through`.
-  void acknowledge(std::string_view channel, message::ChannelPosition::Reader through);
+  /// @returns false if nothing has changed.
+  bool acknowledge(std::string_view channel, message::ChannelPosition::Reader through);
 
  private:
   /// Advances the position `name` in the section `part` for a new message, and returns the

@@ -195,7 +195,8 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
 }
 
 /// A full index forgets all messages, so that a stuck channel cannot occupy the space for ever. The
-/// messages of a running restore must wait until every receiver has its inbox position.
+/// messages of a running restore must wait until every receiver has its inbox position. A scan
+/// keeps nothing, because on a leader it also finds uncommitted messages.
 void work_index::update_kept_message(partition_work& work, std::string_view name,
                                      std::optional<std::string_view> value,
                                      const record_getter& get) {
@@ -208,6 +209,7 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
     if (kept->second.empty()) work.kept_messages.erase(kept);
   }
   if (!value || !work.keeps_messages || is_restore_marker(get(restore_marker_key))) return;
+  if (work.scan_cursor && !mutant(bug::scanned_message_kept)) return;
   if (kept_bytes_ + value->size() > kept_message_bytes_max) {
     for (auto& each : partitions_) each.kept_messages.clear();
     kept_bytes_ = 0;

@@ -84,8 +84,8 @@ class record_view {
   /// Declares that the request never writes, regardless of the state. Executing such a request
   /// twice is harmless, so the replica stores nothing to deduplicate the request.
   virtual void read_only() {}
-  /// @internal Declares that the request is an operator's way out of an overload. Like a delete,
-  ///   the request is then admitted although the node's memory is full.
+  /// @internal Declares that the request is a way out of an overload. Like a delete, the request is
+  ///   then admitted although the node's memory or disk is full.
   virtual void use_reserve() {}
   /// Returns a number that identifies the current revision of `key`, even if the key does not
   /// exist. If two requests get the same number, then no request has modified the key between the

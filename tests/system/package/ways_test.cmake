@@ -42,6 +42,6 @@ else()
 endif()
 run(ldd counter)
 message(STATUS "${output}")
-if(output MATCHES "(${unwanted})[^ /]*\\.so")
+if(output MATCHES "(${unwanted})[^ /)]*\\.so")  # A random load address can also contain "caf".
   message(FATAL_ERROR "the program links ${CMAKE_MATCH_0}")
 endif()

@@ -83,6 +83,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
         if (++answered_ < places_.size()) return;
         if (failure_.empty() || (tolerates_failures && !replies_.empty())) return respond(failure_);
         if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
+        if (tolerates_failures)
+          return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
         reply_.send(unknown_response(fmt::format(
             "{} of {} partitions have confirmed the request; repeat it to complete it ({})",
             replies_.size(), places_.size(), failure_)));

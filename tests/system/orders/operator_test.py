@@ -105,8 +105,15 @@ def test_removed_type(cluster):
     wait_for("the other messages", lambda: call(cluster, "flows/follower/r999")[1]["value"] == 3)
 
 
+def test_no_quorum(cluster):
+    for node in "bc":
+        cluster.kill(node)
+    wait_for("the error of a read", lambda: "no partition has replied" in str(cluster.request("a", "GET", "/api/v1/pending")[1]))
+
+
 if __name__ == "__main__":
     with Cluster(sys.argv[1], SETTINGS) as running:
         running.start("abc")
-        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_large_event, test_removed_type):
+        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_large_event, test_removed_type,
+                     test_no_quorum):
             test(running)

@@ -83,8 +83,9 @@ void outbox_client::forget_failures(const std::string& request) {
   if (std::erase_if(obstacles_, has_passed) > 0) expire_blocked();
 }
 
-void outbox_client::report_stuck(const std::string& symptom) {
-  if (obstacles_.empty() || obstacles_.contains(symptom)) report_blocked(symptom, {});
+void outbox_client::report_stuck(const std::string& symptom, std::function<bool()> is_current) {
+  if (obstacles_.size() == obstacles_.count(symptom))
+    report_blocked(symptom, {}, {}, {}, std::move(is_current));
 }
 
 void outbox_client::expire_blocked() {

@@ -42,7 +42,7 @@ class outbox_client {
                       const std::string& failed_request = {}, const std::string& entity = {},
                       std::function<bool()> is_current = {});
   /// Reports `symptom` like report_blocked(), unless another obstacle already names a cause.
-  void report_stuck(const std::string& symptom);
+  void report_stuck(const std::string& symptom, std::function<bool()> is_current = {});
   /// Forgets the obstacles that were not repeated. Call once per second.
   void expire_blocked();
 

@@ -214,6 +214,7 @@ class relay final : public node_actor {
                node().cluster_time_ms() + progress.clock_lead_ms;
       });
       report_stuck_work(i, is_driving, has_due_timer);
+      if (is_driving) report_full_outboxes(i);
     }
     client_.expire_blocked();
     effects_.tick();
@@ -235,6 +236,28 @@ class relay final : public node_actor {
                              channel_name::parse(channel).group() + " make no progress");
     if (is_stuck(partitions_[partition].timers, has_due_timer))
       client_.report_stuck("the timers of " + from() + " make no progress");
+  }
+
+  /// Names the receivers for which calls are rejected. A slow receiver makes progress, and so never
+  /// counts as stuck. The report ends at half of the limit, so that it does not flap.
+  void report_full_outboxes(std::uint32_t partition) {
+    std::set<std::pair<std::string, bool>> receivers;  // The flag is true for an effect.
+    owner_.index.with(partition, [&](const partition_work& work) {
+      for (const auto& each : work.channels)
+        receivers.emplace(channel_name::parse(each.first).group(), false);
+      for (const auto& each : work.effects) receivers.emplace(each.first, true);
+    });
+    const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
+    for (const auto& receiver : receivers) {
+      const auto bytes = [this, partition, receiver] {
+        return owner_.index.backlog_bytes(partition, receiver.first, receiver.second);
+      };
+      if (bytes() < limit) continue;
+      client_.report_stuck("the outbox of " +
+                               group_name(owner_.name(), {partition, owner_.partitions}) + " for " +
+                               receiver.first + " is full, so calls that send there are rejected",
+                           [bytes, limit] { return bytes() >= limit / 2; });
+    }
   }
 
   // -- Leadership

@@ -136,6 +136,29 @@ TEST(Relay, ReportsAReceiverWithoutMemoryOnce) {
   EXPECT_EQ(events.find(report), events.rfind(report));
 }
 
+TEST(Relay, ReportsAnOutboxThatASlowReceiverHasFilled) {
+  compute_for = us::simulate_work;
+  courier_cluster cluster{{}, [] {
+                            auto program = courier_app();
+                            program.services[0].outbox_limit(2000);
+                            return program;
+                          }};
+  const auto fill = [](auto emit) {
+    emit.setTo("slow");
+    emit.setToArchive(true);
+    emit.setBehavior(Behavior::COMPUTE);
+    emit.setCount(100);
+  };
+  ASSERT_TRUE(cluster.call_source<Emit>("from", fill).done());
+  cluster.advance(1500ms);
+  ASSERT_THAT(cluster.call_source<Emit>("from", fill).error_message(), HasSubstr("is full"));
+  const auto status = [&] { return courier_at(cluster, cluster.leader()).index.status(); };
+  EXPECT_THAT(status().blocked, HasSubstr("the outbox of courier for second/0 is full"));
+  while (status().messages > 0) cluster.advance(100ms);
+  cluster.advance(1s);
+  EXPECT_EQ(status().blocked, "");
+}
+
 // A leader's scan also sees the entries that a failover can still undo.
 TEST(WorkIndex, KeepsNoMessageThatAScanHasFound) {
   using namespace us::entities;

@@ -5,7 +5,10 @@ target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
 # With these options, tests compile in little more than half the time. They run about as fast, because most of the
 # work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
 if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
-  set(test_compile_options -Og $<$<NOT:$<BOOL:${UNDERSTUDY_SANITIZE}>>:-g0>)
+  set(test_compile_options -Og)
+  if(NOT UNDERSTUDY_SANITIZE)
+    list(APPEND test_compile_options -g0)
+  endif()
 endif()
 target_compile_options(us_precompiled_for_tests PRIVATE ${test_compile_options})
 

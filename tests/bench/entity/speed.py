@@ -197,7 +197,8 @@ def plot(race):
         panel.minorticks_off()
         right = panel.twinx()
         right.set(ylabel="successful per second", ylim=(0, rates[-1]))
-        panel.legend(loc="upper left", handles=panel.lines[:] + right.plot(rates, [each["succeeded_per_s"] for each in results], "k:", label="successful"))
+        panel.legend(loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, frameon=False,
+                     handles=panel.lines[:] + right.plot(rates, [each["succeeded_per_s"] for each in results], "k:", label="successful"))
     figure.savefig(options.plot, metadata={"Date": None, "Creator": None})
 
 

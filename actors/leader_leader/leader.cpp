@@ -38,7 +38,6 @@ class leader final : public node_actor {
     if (router_) router_->on_exit();
     node_actor::on_exit();
     if (core_ && core_->is_open()) stop_inspection(core_->inspection());
-    requests_.clear();
     barrier_.reset();
     core_.reset();
   }

@@ -33,7 +33,6 @@ class replica final : public node_actor {
   void on_exit() override {
     node_actor::on_exit();
     if (core_ && core_->is_open()) stop_inspection(core_->inspection());
-    requests_.clear();
     core_.reset();
     coordinator_ = nullptr;
   }

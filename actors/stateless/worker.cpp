@@ -59,7 +59,6 @@ stateless_worker::stateless_worker(caf::actor_config& config, node_ptr node, ser
 
 void stateless_worker::on_exit() {
   node_actor::on_exit();
-  requests_.clear();
   routers_.clear();
 }
 

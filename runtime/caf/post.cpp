@@ -10,6 +10,11 @@
 
 #include <utility>
 
+#if !UNDERSTUDY_CAF_1
+#include <caf/make_actor.hpp>
+#include <caf/monitorable_actor.hpp>
+#endif
+
 namespace understudy {
 
 namespace {
@@ -23,6 +28,24 @@ caf::mailbox_element_ptr mailbox_element_of(Message msg,
   return caf::make_mailbox_element(nullptr, id, {}, std::move(msg));
 #endif
 }
+
+#if !UNDERSTUDY_CAF_1
+/// Forwards messages to an actor without keeping that actor alive. The timers of CAF 0.17 accept
+/// only strong references.
+class weak_forwarder final : public caf::monitorable_actor {
+ public:
+  weak_forwarder(caf::actor_config& config, caf::actor_addr target)
+      : caf::monitorable_actor(config), target_(std::move(target)) {}
+
+  void enqueue(caf::mailbox_element_ptr element, caf::execution_unit* unit) override {
+    if (const auto target = caf::actor_cast<caf::actor>(target_))
+      target->enqueue(std::move(element), unit);
+  }
+
+ private:
+  caf::actor_addr target_;
+};
+#endif
 
 }  // namespace
 
@@ -41,7 +64,14 @@ void post(const caf::actor& to, local_message msg) {
 void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
                 task msg) {
   auto& timers = system.clock();
-  timers.schedule_message(timers.now() + delay, caf::actor_cast<caf::strong_actor_ptr>(to),
+#if UNDERSTUDY_CAF_1
+  auto receiver = caf::actor_cast<caf::weak_actor_ptr>(to);
+#else
+  caf::actor_config config;
+  auto receiver = caf::make_actor<weak_forwarder, caf::strong_actor_ptr>(
+      system.next_actor_id(), system.node(), &system, config, to.address());
+#endif
+  timers.schedule_message(timers.now() + delay, std::move(receiver),
                           mailbox_element_of(std::move(msg)));
 }
 

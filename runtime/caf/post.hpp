@@ -106,7 +106,7 @@ void post(const caf::actor& to, T msg) {
   post(to, local_message{std::move(msg)});
 }
 /// Sends the closure `msg` to the actor `to` after `delay`. CAF's own clock measures the delay, not
-/// the node's `clock` interface, which simulations replace.
+/// the node's `clock` interface, which simulations replace. The timer does not keep `to` alive.
 void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const caf::actor& to,
                 task msg);
 

@@ -40,6 +40,15 @@ std::int64_t node_context::clock_offset_ms(node_id node) const {
   return clocks->offset_ms(node == id ? node_id{} : node, *ports.clock);
 }
 
+backlog_registration node_context::inspect_backlog(std::string_view what,
+                                                   std::function<std::size_t()> size) const {
+  if (!inspector) return nullptr;
+  auto gauge =
+      std::make_shared<const backlog_gauge>(backlog_gauge{std::string{what}, std::move(size)});
+  inspector->add(gauge);
+  return gauge;
+}
+
 errc node_context::send(node_id to, const frame& f) const {
   if (to != id) return ports.network->send(to, f);
   return registry->deliver(f) ? errc::none : errc::unreachable;

@@ -81,9 +81,9 @@ struct node_context {
   actor_loop* loop = nullptr;
   /// The node's current TLS certificates. Null if the node does not use TLS, and in a simulation.
   std::shared_ptr<const certificate_store> certificates;
-  /// The users that may log in, and the rights of anonymous clients. Null in a simulation.
+  /// The users that may log in, and the rights of anonymous clients. May be null in a test.
   std::shared_ptr<user_directory> users;
-  /// The shared settings that are in effect. Null in a simulation, and in `guard`.
+  /// The shared settings that are in effect. Null if the node has no cluster file, as in `guard`.
   std::shared_ptr<node_settings> settings;
   /// The program's entities, effects and plain actors on this node. The program sets this member
   /// once, before any actor starts. Null if the node runs no `app`.
@@ -135,6 +135,11 @@ struct node_context {
   /// the median of the other clocks. A negative result means that the clock is behind. Returns 0 if
   /// the clock of `node` is unknown or no other clock is known.
   std::int64_t clock_offset_ms(node_id node) const;
+
+  /// @internal Lets the simulator check that `size()` returns to 0 once the node is at rest, for as
+  ///   long as the caller keeps the result. Returns null in a live node.
+  [[nodiscard]] backlog_registration inspect_backlog(std::string_view what,
+                                                     std::function<std::size_t()> size) const;
 
   /// Sends `f` to an actor on node `to`, without a delivery guarantee. A frame for this node is
   /// delivered directly, without copying.

@@ -9,8 +9,11 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -64,23 +67,44 @@ class inspectable {
   virtual std::uint64_t record_bytes() const = 0;
 };
 
-/// The set of replicas on one node that the simulator can currently inspect. Not thread-safe.
+/// The size of a queue, a budget or a table of pending requests, which must be 0 on a node at rest.
+struct backlog_gauge {
+  std::string name;
+  std::function<std::size_t()> size;
+};
+/// Keeps a backlog_gauge registered.
+using backlog_registration = std::shared_ptr<const backlog_gauge>;
+
+/// The replicas and backlogs of one node that the simulator can currently inspect. Not thread-safe.
 class replica_inspector {
  public:
   void add(const inspectable& replica) {
     replicas_.push_back(&replica);
-    dirty_ = true;
+    mark_dirty(&replica);
   }
   void remove(const inspectable& replica) { std::erase(replicas_, &replica); }
-  /// Records that a replica has received a message, which may change the replica's state.
-  void mark_dirty() { dirty_ = true; }
-  /// Returns true if a replica was added or has received a message since the previous call.
-  bool take_dirty() { return std::exchange(dirty_, false); }
+  /// Records that `replica` has received a message, which may change the replica's state. The
+  /// replica may have been removed.
+  void mark_dirty(const inspectable* replica) {
+    if (std::ranges::find(dirty_, replica) == dirty_.end()) dirty_.push_back(replica);
+  }
+  /// Returns the replicas that were added or have received a message since the previous call.
+  std::vector<const inspectable*> take_dirty() {
+    std::erase_if(dirty_, [this](const auto* each) {
+      return std::ranges::find(replicas_, each) == replicas_.end();
+    });
+    return std::exchange(dirty_, {});
+  }
   const std::vector<const inspectable*>& replicas() const { return replicas_; }
+
+  /// Lists `gauge` in backlogs() for as long as the caller keeps the registration.
+  void add(const backlog_registration& gauge) { backlogs_.push_back(gauge); }
+  const std::vector<std::weak_ptr<const backlog_gauge>>& backlogs() const { return backlogs_; }
 
  private:
   std::vector<const inspectable*> replicas_;
-  bool dirty_ = false;
+  std::vector<const inspectable*> dirty_;
+  std::vector<std::weak_ptr<const backlog_gauge>> backlogs_;
 };
 
 }  // namespace understudy

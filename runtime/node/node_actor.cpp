@@ -8,6 +8,7 @@ namespace understudy {
 node_actor::node_actor(caf::actor_config& config, node_ptr node)
     : loop_actor(config, node->loop), node_(std::move(node)) {
   set_exception_handler([this](std::exception_ptr& thrown) { return on_exception(thrown); });
+  inspect_backlog("pending asks", [this] { return requests_.size(); });
 }
 
 node_actor::~node_actor() = default;
@@ -47,6 +48,20 @@ void node_actor::on_exit() {
   // An actor with pending requests is still registered, so handle() is safe to call.
   for (const auto& each : std::exchange(requests_, {}))
     node_->registry->remove(each.first, handle());
+  if (const auto anchor = timer_anchor_.lock()) *anchor = nullptr;
+  backlogs_.clear();
+  inspect_backlog(std::string{"ended actor "} + name(), [] { return 1; });
+}
+
+std::shared_ptr<caf::actor> node_actor::timer_anchor() {
+  auto anchor = timer_anchor_.lock();
+  if (!anchor) timer_anchor_ = anchor = std::make_shared<caf::actor>(handle());
+  return anchor;
+}
+
+void node_actor::inspect_backlog(std::string_view what, std::function<std::size_t()> size) {
+  if (auto gauge = node_->inspect_backlog(what, std::move(size)))
+    backlogs_.push_back(std::move(gauge));
 }
 
 /// The keys start at a random number, so that no reply to an earlier actor matches.
@@ -95,8 +110,8 @@ void node_actor::register_as(actor_key key) {
 void node_actor::start_inspection(const inspectable& replica) {
   if (!node_->inspector) return;
   node_->inspector->add(replica);
-  set_interceptor([inspector = node_->inspector](auto handle_message) {
-    inspector->mark_dirty();
+  set_interceptor([inspector = node_->inspector, inspected = &replica](auto handle_message) {
+    inspector->mark_dirty(inspected);
     handle_message();
   });
 }

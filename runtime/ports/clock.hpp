@@ -22,7 +22,8 @@ class clock {
   /// direction.
   virtual std::int64_t wall_ms() const = 0;
   /// Runs `work` in the context of `receiver` after `delay`. Sends the task immediately if `delay`
-  /// is not positive. The task is dropped if the receiver has terminated by then.
+  /// is not positive. The task is dropped if the receiver has terminated by then. The timer does
+  /// not keep the receiver alive, because a long timer would hold all resources of an ended actor.
   virtual void after(duration delay, caf::actor receiver, task work) = 0;
 };
 

@@ -7,6 +7,7 @@
 #include "runtime/ports/clock.hpp"
 
 #include <caf/actor.hpp>
+#include <caf/actor_addr.hpp>
 
 #include <cstdint>
 #include <vector>
@@ -33,7 +34,7 @@ struct event {
   std::uint64_t start_count = 0;
   time_point deadline{};  ///< For `timer`, the deadline on the node's local clock.
   frame payload{};
-  caf::actor receiver{};
+  caf::actor_addr receiver{};
   task work{};  ///< For `timer` and `call`, the function to run.
 };
 

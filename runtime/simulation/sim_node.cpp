@@ -259,7 +259,7 @@ void node::run_iteration(const std::function<void()>& f) {
   world_.run_iteration(*process, f);
   if (!process->alive) return;
   if (process->root_exited) return handle_root_exit();
-  if (process->context->inspector->take_dirty()) world_.check_replicas(*this);
+  world_.check_replicas(*this);
 }
 
 void node::handle_root_exit() {

@@ -128,8 +128,8 @@ class simulation {
   /// A check of one replica. Returns a description of the violation, or nullopt if the check
   /// passes.
   using replica_check = std::function<std::optional<std::string>(sim::node&, const inspectable&)>;
-  /// Registers an invariant check for replicas. Whenever a simulation event has reached any replica
-  /// on a node, `f` runs for each replica on that node, after the replica's own check_invariants().
+  /// Registers an invariant check for replicas. Whenever a simulation event has reached a replica,
+  /// `f` runs for that replica, after the replica's own check_invariants().
   void add_replica_check(replica_check f);
   /// Returns a hash of all events and log messages so far. The hash covers each event's time, kind,
   /// sender and receiver, and the type and bytes of each frame.

@@ -111,7 +111,7 @@ void world::schedule_timer(const incarnation& process, duration local_delay, caf
                .to = process.node_index,
                .start_count = process.start_count,
                .deadline = process.clock->now() + local_delay,
-               .receiver = std::move(receiver),
+               .receiver = receiver.address(),
                .work = std::move(work)});
 }
 
@@ -178,8 +178,11 @@ void world::fire_timer(node& target, event& e) {
     queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
   }
-  target.run_iteration(
-      [&] { deliver(*target.current_incarnation(), e.receiver, std::move(e.work)); });
+  target.run_iteration([&] {
+    auto work = std::move(e.work);  // May hold the last reference to an actor.
+    if (const auto receiver = caf::actor_cast<caf::actor>(e.receiver))
+      deliver(*target.current_incarnation(), receiver, std::move(work));
+  });
 }
 
 /// Schedules an event for the earliest CAF timer of `process`, unless an event is already scheduled
@@ -223,7 +226,7 @@ void world::run_checks() {
 
 void world::check_replicas(node& target) {
   try {
-    for (const auto* replica : target.context()->inspector->replicas()) {
+    for (const auto* replica : target.context()->inspector->take_dirty()) {
       replica->check_invariants();
       if (target.foreign()) continue;
       for (const auto& check : hooks_.replica_checks)

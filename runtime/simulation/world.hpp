@@ -103,7 +103,7 @@ class world {
   /// Records an invariant violation. The run fails after the current event. Only the first
   /// violation is kept.
   void report_violation(std::string message);
-  /// Runs check_invariants() and the registered replica checks on each replica of `target`.
+  /// Runs check_invariants() and the registered replica checks on the changed replicas of `target`.
   void check_replicas(node& target);
   const coverage_counts& coverage() const { return coverage_; }
   std::uint64_t hash() const { return hash_.value(); }

@@ -10,12 +10,15 @@ namespace understudy {
 
 void request_queue::submit(node_actor& self, const frame& batch, const sender& client,
                            slice_function execute) {
-  if (actor_ == nullptr) {
+  if (!scheduler_) {
     auto& shared = self.node().scheduler;
-    if (!shared) shared = std::make_shared<request_scheduler>();
+    if (!shared) shared = std::make_shared<request_scheduler>(self.node());
     scheduler_ = shared;
-    actor_ = &self;
+    self.attach_functor([weak = std::weak_ptr{lifetime_}] {
+      if (const auto queue = weak.lock()) (*queue)->clear();
+    });
   }
+  actor_ = &self;
   scheduler_->submit(*this, batch, client, std::move(execute));
 }
 

@@ -31,12 +31,14 @@ class request_queue {
   /// Passes all waiting requests to their functions now, in one slice per batch. Call when the
   /// actor has stopped serving and rejects requests.
   void flush();
-  /// Drops the waiting requests without a reply. Call before the actor terminates.
+  /// Drops the waiting requests without a reply. Happens by itself when the actor terminates.
   void clear();
 
  private:
   node_actor* actor_ = nullptr;  ///< Null while the scheduler knows nothing of this queue.
   std::shared_ptr<request_scheduler> scheduler_;
+  /// Tells the exit hook of the actor whether this queue still exists.
+  std::shared_ptr<request_queue*> lifetime_ = std::make_shared<request_queue*>(this);
 
   friend class request_scheduler;
 };

@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/replica/transfer_time.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <algorithm>
@@ -129,6 +130,10 @@ bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
 }
 
 }  // namespace
+
+request_scheduler::request_scheduler(const node_context& node)
+    : backlog_(node.inspect_backlog("bytes in the request scheduler",
+                                    [this] { return waiting_bytes_; })) {}
 
 // -- Arrival
 
@@ -393,7 +398,7 @@ void request_scheduler::remove(request_queue& owner) {
     if (batch.owner == &owner && batch.waiting_count > 0) release(batch, batch.waiting_count, {});
     return batch.owner == &owner;
   });
-  if (turn_owner_ != &owner) return;
+  if (turn_owner_ != &owner || mutant(bug::ended_actor_keeps_turn)) return;
   turn_owner_ = nullptr;
   ++turn_number_;
   schedule_turn();

@@ -20,10 +20,11 @@
 /// Sends ReplyBatch.waiting, so that clients do not mistake a waiting batch for a lost one.
 ///
 /// Invariant: while requests wait, exactly one task for the next turn is valid, and that task is
-/// addressed to a live actor.
+/// addressed to a live actor. When that actor terminates, its request_queue passes the turn on.
 
 #include "actors/replica/scheduling/fair_queue.hpp"
 #include "actors/replica/scheduling/request_queue.hpp"
+#include "runtime/node/inspection.hpp"
 
 #include <map>
 #include <memory>
@@ -52,6 +53,8 @@ class request_scheduler {
  public:
   /// The handler time after which a slice ends. A handler that has started is never interrupted.
   static constexpr duration slice_time = std::chrono::milliseconds{5};
+
+  explicit request_scheduler(const node_context& node);
 
   /// See the functions of request_queue.
   void submit(request_queue& owner, const frame& encoded, const sender& client,
@@ -110,6 +113,7 @@ class request_scheduler {
   time_point next_sweep_at_;
   request_queue* turn_owner_ = nullptr;  ///< The receiver of the next turn's task, if any.
   std::uint64_t turn_number_ = 0;        ///< Invalidates the earlier tasks.
+  backlog_registration backlog_;
 };
 
 }  // namespace understudy

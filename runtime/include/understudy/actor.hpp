@@ -31,6 +31,7 @@
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 
@@ -67,7 +68,8 @@ class node_actor : public loop_actor {
   /// Runs `f()` in this actor after `delay`. Does nothing if the actor has terminated by then.
   template <class F>
   void after(duration delay, F f) {
-    node_->ports.clock->after(delay, handle(), task{std::move(f)});
+    node_->ports.clock->after(delay, handle(),
+                              task{[anchor = timer_anchor(), f = std::move(f)]() mutable { f(); }});
   }
   /// Runs `job()` outside the event loop, on the background work queue `job_lane`. Then runs
   /// `on_done(result)` in this actor with the job's return value. Skips `on_done` if the actor has
@@ -140,6 +142,9 @@ class node_actor : public loop_actor {
   /// Terminates this actor with the error `reason`. The actor's supervisor then restarts the actor.
   void fail(std::string reason);
 
+  /// @internal Like node_context::inspect_backlog(), until this actor terminates.
+  void inspect_backlog(std::string_view what, std::function<std::size_t()> size);
+
   /// Releases the message handlers, whose captures may form a reference cycle with this actor. An
   /// override must call this base implementation.
   void on_exit() override;
@@ -186,6 +191,8 @@ class node_actor : public loop_actor {
   };
 
   caf::error on_exception(const std::exception_ptr& thrown);
+  /// Returns the reference by which timers keep this actor alive, but only until it terminates.
+  std::shared_ptr<caf::actor> timer_anchor();
   actor_key next_reply_key();
   void send_request(node_id to, const frame& request, duration timeout, pending_ask pending);
   void finish_request(actor_key reply_key, const result<frame>& outcome);
@@ -202,6 +209,8 @@ class node_actor : public loop_actor {
   /// The requests of ask(), by the key under which this actor is registered for the reply.
   std::map<actor_key, pending_ask> requests_;
   actor_key last_reply_key_;
+  std::weak_ptr<caf::actor> timer_anchor_;
+  std::vector<backlog_registration> backlogs_;
 };
 
 /// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short

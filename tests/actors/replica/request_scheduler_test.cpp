@@ -27,11 +27,6 @@ class slow_replica final : public node_actor {
   slow_replica(caf::actor_config& config, node_ptr node, std::vector<handled_request>* handled)
       : node_actor(config, std::move(node)), handled_(handled) {}
 
-  void on_exit() override {
-    node_actor::on_exit();
-    queue_.clear();
-  }
-
  protected:
   caf::behavior make_behavior() override {
     dispatch_table table;
@@ -168,6 +163,14 @@ TEST_F(RequestScheduler, GivesAUserWithManyFlowsNoMoreTurns) {
   const auto sequence = submit({.user = 2});
   run_for(200ms);
   EXPECT_LT(outcome_of(sequence).at - sent_at, 100ms);
+}
+
+TEST_F(RequestScheduler, ServesTheOtherReplicasWhileAnEndedActorIsStillHeld) {
+  submit({.count = 10, .handler_ms = 40});
+  submit({.count = 3, .handler_ms = 40, .replica = 1});
+  kill_now(replicas_[0]);
+  run_for(1s);
+  EXPECT_EQ(executed().size(), 1u + 3u);
 }
 
 TEST_F(RequestScheduler, ExecutesNothingAfterTheDeadline) {

@@ -29,6 +29,29 @@ std::vector<std::string> split_header_list(std::string_view list) {
   return elements;
 }
 
+/// Returns `json` without white space, and with "..." for the rest of each long member of the
+/// top-level object. If only the end of the body were cut, one padded member could hide the others.
+std::string summarize_body(std::string_view json) {
+  constexpr std::size_t member_bytes_max = 256;
+  constexpr std::size_t summary_bytes_max = 16 * member_bytes_max;
+  std::string summary;
+  std::size_t member_bytes = 0;
+  int depth = 0;
+  bool is_quoted = false;
+  bool is_escaped = false;
+  for (const char c : json) {
+    if (summary.size() >= summary_bytes_max) return summary + "...";
+    if (c == '"' && !is_escaped) is_quoted = !is_quoted;
+    is_escaped = c == '\\' && !is_escaped;
+    if (c == ' ' || (c >= '\t' && c <= '\r')) continue;
+    if (!is_quoted && depth == 1 && (c == ',' || c == '}')) member_bytes = 0;
+    if (!is_quoted) depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+    if (member_bytes < member_bytes_max) summary += c;
+    if (member_bytes++ == member_bytes_max) summary += "...";
+  }
+  return summary;
+}
+
 }  // namespace
 
 std::optional<http_response> http_access::identify_caller(const http_request& request) {
@@ -95,13 +118,8 @@ std::optional<http_response> http_access::check_by_default(const http_request& r
   }
   if (!allows(user_role::operate)) return refuse("the role operate");
   auto action = request.method + " " + encode_target(request);
-  auto body = request.body;
-  std::erase_if(body, [](char c) { return c == ' ' || (c >= '\t' && c <= '\r'); });
-  // The event shows the whole request, because padding could hide the action in an omitted part.
-  constexpr std::size_t audited_bytes_max = 1024;
-  if (action.size() + body.size() > audited_bytes_max)
-    return http_error(413, "an operator's request exceeds 1 KiB; shorten the URL or the body");
-  if (!body.empty()) action += " " + escape_key(body);
+  if (const auto body = summarize_body(request.body); !body.empty())
+    action += " " + escape_key(body);
   audit(std::move(action), reply);
   return std::nullopt;
 }

@@ -8,6 +8,7 @@ import json
 import os
 import subprocess
 import sys
+import urllib.parse
 import urllib.request
 
 sys.dont_write_bytecode = True
@@ -70,6 +71,22 @@ def test_failing_effect(cluster):
     shows(cluster, "status", "pending unpark outside Work --key stuck")
     shows(cluster, "pending unpark outside Work --key stuck", "unparked")
     shows(cluster, "pending unpark outside Work --key stuck", "there is no such rule")
+
+
+def test_longest_keys(cluster):
+    keys = ["é" * 511 + end for end in ("aa", "bb")]
+    for key in keys:
+        call(cluster, f"flows/starter/{urllib.parse.quote(key)}/Start", {"name": "n" * 1024}, "long")
+        shows(cluster, f"entities inspect starter {key}", "pending work: 1")
+    page = {"cursor": ""}
+    while "cursor" in page:
+        path = "/api/v1/pending/flows/outside?limit=1&cursor=" + page["cursor"]
+        status, page = wait_for("a page", lambda: (reply := cluster.request("a", "GET", path))[0] in range(500) and reply)
+        check(status, 200, "the status of the next page")
+    for key in keys:
+        shows(cluster, f"pending park outside Work --key {key}", "parked until")
+        shows(cluster, f"entities inspect starter {key}", "pending work: 0")
+        shows(cluster, f"pending unpark outside Work --key {key}", "unparked")
 
 
 def test_runaway_chain(cluster):

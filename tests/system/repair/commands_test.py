@@ -146,6 +146,19 @@ class Recovery(unittest.TestCase):
     def test_keeps_leaderless_records(self):
         self.test_keeps_the_records_of_all_processes_of_a_machine(LEADERLESS)
 
+    def test_of_many_partitions_has_a_short_audit_line(self):
+        with OperatedCluster('acknowledge = "all"', partitions=32) as cluster:
+            cluster.start("abc")
+            cluster.wait_until_settled()
+            cluster.write(keys := range(10))
+            for node in "bc":
+                cluster.kill(node)
+            cluster.wait_for_finding("unavailable", "nodes b and c are unreachable")
+            with measure("`recover` of 32 partitions ends"):
+                cluster.command("recover --lost b,c --yes")
+            cluster.check_values(keys)
+            self.assertRegex(cluster.output("a"), r'action=POST /api/v1/nodes/recover \{"lost":\["b","c"\].{0,500}\n')
+
     def test_is_the_next_step_when_a_partition_in_use_loses_its_quorum(self):
         priorities = {"a": "priority = 2", "b": "priority = 1", "c": "priority = 1"}
         with OperatedCluster("", partitions=1, node_settings=priorities) as cluster:

@@ -116,7 +116,8 @@ TEST(Users, CannotEvadeTheLimitsOrTheAudit) {
               StartsWith("HTTP/1.1 403"));
   EXPECT_THAT(cluster.https("POST /api/v1/leaders/kv", cluster.bearer("admin"),
                             R"({"node":")" + std::string(1024, 'x') + R"(","node":"a"})"),
-              StartsWith("413"));
+              StartsWith("400"));
+  EXPECT_TRUE(cluster.logs(R"(xx...,"node":"a"})")) << "padding must not hide a member";
 
   for (int i = 0; i < 3; ++i) EXPECT_THAT(cluster.redis()->run("*11"), StartsWith("-"));
   EXPECT_THAT(cluster.https("POST /metrics",

@@ -31,6 +31,8 @@ struct command_context {
   std::int64_t time_ms = 0;  ///< The cluster's wall-clock time.
   node_id sender;            ///< The node that has sent the command.
   cluster_room room = {};
+  /// The view cannot tell, because the nodes announce their keys only after the first view.
+  bool uses_tls = true;
 };
 
 /// Applies `command` to `state`, whose view already has the version that a change will get.

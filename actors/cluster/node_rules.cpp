@@ -180,10 +180,7 @@ void revoke_keys_of(cluster_view& view, const peer& node) {
 }
 
 void revoke_unannounced_keys(cluster_view& view, const peer& node, const command_context& context) {
-  const bool uses_tls = std::ranges::any_of(view.nodes, [](const peer& each) {
-    return !each.file_keys.empty() || !each.key_hash.empty();
-  });
-  if (!uses_tls) return;
+  if (!context.uses_tls) return;
   revoke_name(view, node_certificate_name(context.cluster, node.name), context.time_ms);
   if (!node.certificate_name.empty()) revoke_name(view, node.certificate_name, context.time_ms);
 }

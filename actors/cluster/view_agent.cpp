@@ -311,9 +311,9 @@ class view_agent final : public node_actor {
     for (const auto& each : peers_->snapshot())
       if (each.state != node_state::alive) absent[each.node] = 0;
     next.version = first_view_version(generation);
-    if (const auto applied = apply_recovery(
-            next, order, {node().cluster, absent, node().cluster_time_ms(), node().id});
-        !applied)
+    command_context context{node().cluster, absent, node().cluster_time_ms(), node().id};
+    context.uses_tls = node().certificates != nullptr;
+    if (const auto applied = apply_recovery(next, order, context); !applied)
       return applied.error().text;
     recovered_version_ = order.view_version;
     accept_view(std::move(next));

@@ -102,6 +102,11 @@ struct JoinRules : testing::Test {
   const peer& entry(const std::string& name) const { return *state.view.find(node_id_of(name)); }
 };
 
+TEST_F(JoinRules, RevokeCertificatesBeforeAnyNodeHasAnnouncedAKey) {
+  EXPECT_EQ(run([](auto command) { command.setRevokeNode("e"); }), "");
+  EXPECT_THAT(state.view.revoked_names, ElementsAre(testing::Pair("e.node.demo", context.time_ms)));
+}
+
 TEST_F(JoinRules, AdmitAWitnessOnlyBesideEnoughReplicasThatStoreAllRecords) {
   const auto witness = [](const std::string& name, const std::string& host = {}) {
     return join_attempt{{.id = node_id_of(name), .name = name, .host = host, .is_witness = true}};

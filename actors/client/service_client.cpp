@@ -18,6 +18,18 @@ using namespace std::chrono_literals;
 
 outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string text) {
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
+/// Degrades the verdict for one request timeout if `result` refuses a write for lack of room. The
+/// measured usage does not show every refusal: it swings around the limit, and a large write needs
+/// more room than a small one.
+void report_lack_of_room(const node_context& node, const outcome& result) {
+  using message::Reason;
+  if (result.reason != Reason::OUT_OF_MEMORY && result.reason != Reason::DISK_FULL) return;
+  node.notices->replace(
+      "refused writes",
+      {{.reason = node.name + " has just refused a write: " + result.text,
+        .next_step =
+            "delete records or add nodes; `pending list` shows a runaway chain of messages",
+        .expires_at = node.ports.clock->now() + node.timing.request_timeout}});
 }
 
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
@@ -312,6 +324,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, node_id fro
 void service_client::complete(pending_batch& batch, request_sequence request,
                               const outcome& result) {
   batches_.complete(batch, request);
+  report_lack_of_room(channel_.node(), result);
   on_outcome_(request, result);
 }
 

@@ -84,7 +84,7 @@ void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
 }
 
 void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
-  const auto notices = node.notices->all();
+  const auto notices = node.notices->all(node.ports.clock->now());
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
     each.setReason(notices[i].reason);

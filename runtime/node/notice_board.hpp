@@ -2,6 +2,8 @@
 /// Carries the conditions that only one actor knows of, such as a stuck move, into the node's
 /// status, and from there into the cluster's verdict.
 
+#include "runtime/ports/time.hpp"
+
 #include <map>
 #include <mutex>
 #include <string>
@@ -14,6 +16,7 @@ struct notice {
   std::string reason;
   std::string next_step;
   bool is_warning = false;  ///< A warning leaves the cluster healthy.
+  time_point expires_at = time_point::max();
 };
 
 /// Thread-safe.
@@ -25,11 +28,13 @@ class notice_board {
     by_source_[source] = std::move(notices);
   }
 
-  std::vector<notice> all() const {
+  /// Returns the notices that have not expired at `now`.
+  std::vector<notice> all(time_point now) const {
     const std::lock_guard lock{mutex_};
     std::vector<notice> found;
     for (const auto& [source, notices] : by_source_)
       found.insert(found.end(), notices.begin(), notices.end());
+    std::erase_if(found, [now](const notice& each) { return each.expires_at <= now; });
     return found;
   }
 

@@ -211,5 +211,15 @@ class Status(unittest.TestCase):
             cluster.wait_until("60 timers in the status", lambda: " 60 timers" in cluster.command("status", code=None))
             cluster.wait_until("60 timers in the API", lambda: '"timers":60' in cluster.get("e", "/api/v1/cluster"))
 
+    def test_is_degraded_while_writes_are_refused_below_the_memory_limit(self):
+        with OperatedCluster("", partitions=1, node_settings={"c": 'memory_max = "128MiB"'}) as cluster:
+            cluster.start("abc")
+            cluster.wait_until_settled()
+            cluster.wait_until("a to lead", lambda: cluster.command("lead --node a", code=None) and
+                               cluster.node_list()["nodes"][0]["leaders"])
+            cluster.wait_until("the refusal in the verdict", lambda: cluster.redis("SETRANGE", "x", 16_000_000, "x").startswith("-OOM") and
+                               "memory limit of node c" in str((cluster.overview("a") or {}).get("verdict")))
+            cluster.wait_until_healthy("a")
+
 
 main()

@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/replica/scheduling/request_queue.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/service/request_budget.hpp"
 #include "runtime/telemetry/telemetry.hpp"
@@ -87,15 +88,24 @@ class gateway final : public node_actor {
     if (is_stopping() && handlers_.empty()) defer([this] { quit(); });
   }
 
-  void execute(const execute_batch& batch) {
-    if (is_stopping()) {
-      for (const auto& request : batch.requests) {
-        count_request(node(), options_.service, request.counted_as, request_result::unavailable);
-        request.callback(
-            {outcome_kind::rejected, message::Reason::STOPPING, "the node is shutting down"});
-      }
-      return;
+  /// Returns true if the node admits no client now, but an HTTP thread has admitted the requests of
+  /// `batch` a moment ago. The service client notices only the withdrawals after a submission.
+  bool has_lost_rights(const execute_batch& batch) const {
+    if (batch.requests.empty() || batch.requests.front().flow.caller == 0) return false;
+    const auto users = node().current_users();
+    return users && users->is_pending() && users->find({})->role == user_role::none;
+  }
+
+  void refuse(const execute_batch& batch, const char* text) const {
+    for (const auto& request : batch.requests) {
+      count_request(node(), options_.service, request.counted_as, request_result::unavailable);
+      request.callback({outcome_kind::rejected, message::Reason::STOPPING, text});
     }
+  }
+
+  void execute(const execute_batch& batch) {
+    if (is_stopping()) return refuse(batch, "the node is shutting down");
+    if (has_lost_rights(batch)) return refuse(batch, rights_withdrawn_text);
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;

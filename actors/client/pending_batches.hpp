@@ -52,6 +52,7 @@ class pending_batch {
   std::size_t requests_in_frame;
   write_route route;  ///< The route that the frame `encoded` states.
   time_point deadline;
+  std::uint64_t withdrawal_count = 0;  ///< node_context::withdrawal_count() at the submission.
   attempt_history attempts;
 
  private:

@@ -4,6 +4,7 @@
 #include "actors/replica/replies.hpp"
 #include "actors/replica/transfer_time.hpp"
 #include "messages/text.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 
@@ -18,6 +19,16 @@ using namespace std::chrono_literals;
 
 outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string text) {
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
+}
+
+/// Returns true if `batch` must not be sent, because its sender may have lost the right to it. Only
+/// the frontend knows which right a request needs, so the sender has to repeat the request. A write
+/// that is in doubt continues, because it may have been executed before the withdrawal.
+bool needs_new_authorization(const node_context& node, const pending_batch& batch) {
+  return batch.withdrawal_count != node.withdrawal_count() &&
+         (batch.read_only || !batch.attempts.any_in_doubt());
+}
+
 /// Degrades the verdict for one request timeout if `result` refuses a write for lack of room. The
 /// measured usage does not show every refusal: it swings around the limit, and a large write needs
 /// more room than a small one.
@@ -116,6 +127,7 @@ request_sequence service_client::submit(
     return first;
   }
   pending_batch batch{first, count};
+  batch.withdrawal_count = channel_.node().withdrawal_count();
   batch.needs_session =
       batch_options.reads.allows_writes() || (coordinator_.routing() && !batch_options.read_only);
   batch.read_only = batch_options.read_only || !batch.needs_session;
@@ -141,6 +153,7 @@ request_sequence service_client::submit(
 void service_client::send(pending_batch& batch) {
   if (batch.needs_session && batch.session.is_none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
+  if (needs_new_authorization(channel_.node(), batch)) return;  // tick() rejects the batch.
   const auto now = channel_.now();
   if (batch.attempts.was_sent()) coverage_mark(coverage_point::client_retried);
   batch.attempts.record_send(now, transmit(batch) == errc::none);
@@ -358,7 +371,12 @@ void service_client::tick() {
     else if (routing && routing->unavailable && (batch.read_only || !batch.attempts.any_in_doubt()))
       complete_remaining(batch, failure_outcome(outcome_kind::rejected,
                                                 message::Reason::UNREACHABLE, no_leader_reason_));
-    else if (now >= batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
+    else if (now < batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
+      continue;
+    else if (needs_new_authorization(channel_.node(), batch))
+      complete_remaining(batch, failure_outcome(outcome_kind::rejected, message::Reason::NO_LEADER,
+                                                rights_withdrawn_text));
+    else
       send(batch);
   }
   batches_.drop_completed();

@@ -10,6 +10,7 @@
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/schema_rules.hpp"
+#include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -338,17 +339,24 @@ class view_agent final : public node_actor {
     const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};
     repeat(
         request, command,
-        order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{});
+        order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{},
+        node().view()->is_provisional ? std::optional{node().withdrawal_count()} : std::nullopt);
   }
 
   /// Sends `request` to `coordinator` or, if that is none, to the metadata group.
+  ///
+  /// `withdrawals` is set if the node had no committed view when it accepted the command. The right
+  /// to send the command then came from the node's file, which the cluster may overrule.
   void repeat(const frame& request, const std::weak_ptr<pending_command>& command,
-              node_id coordinator) {
+              node_id coordinator, std::optional<std::uint64_t> withdrawals) {
     if (command.expired()) return;
+    if (withdrawals && *withdrawals != node().withdrawal_count())
+      return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
     coordinator.is_none() ? send_to_metadata_group(request)
                           : (void)node().send(coordinator, request);
-    after(interval(),
-          [this, request, command, coordinator] { repeat(request, command, coordinator); });
+    after(interval(), [this, request, command, coordinator, withdrawals] {
+      repeat(request, command, coordinator, withdrawals);
+    });
   }
 
   std::string describe_missing_controller() const {

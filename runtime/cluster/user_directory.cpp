@@ -1,6 +1,28 @@
 #include "runtime/cluster/user_directory.hpp"
 
+#include <algorithm>
+
 namespace understudy {
+
+namespace {
+
+/// Returns true if `next`, which may be null, can certainly do everything that `previous` could.
+bool keeps_rights(const user& previous, const user* next) {
+  return next != nullptr && next->role >= previous.role && next->prefixes == previous.prefixes &&
+         next->groups == previous.groups && next->may_impersonate >= previous.may_impersonate &&
+         std::ranges::all_of(previous.secret_hashes, [next](const std::string& hash) {
+           return std::ranges::count(next->secret_hashes, hash) > 0;
+         });
+}
+
+bool keeps_all_rights(const user_table& previous, const user_table& next) {
+  return keeps_rights(*previous.find({}), next.find({})) &&
+         std::ranges::all_of(previous.users(), [&next](const auto& each) {
+           return keeps_rights(each.second, next.find({each.first}));
+         });
+}
+
+}  // namespace
 
 user_role anonymous_role_of(const cluster_config& cluster) {
   return parse_user_role(cluster.anonymous)
@@ -12,10 +34,14 @@ std::shared_ptr<const user_table> user_directory::current() const {
   return table_;
 }
 
+void user_directory::set_table(user_table next) {
+  if (table_ ? !keeps_all_rights(*table_, next) : next.restricts_anonymous()) ++withdrawal_count_;
+  table_ = std::make_shared<const user_table>(std::move(next));
+}
+
 void user_directory::replace(user_table next) {
   const std::lock_guard lock{mutex_};
-  if (table_ || !next.users().empty() || next.restricts_anonymous())
-    table_ = std::make_shared<const user_table>(std::move(next));
+  if (table_ || !next.users().empty() || next.restricts_anonymous()) set_table(std::move(next));
 }
 
 void user_directory::adopt_from_cluster(user_table next) {
@@ -27,8 +53,7 @@ void user_directory::adopt_from_cluster(user_table next) {
 
 void user_directory::await_cluster(user_role anonymous) {
   const std::lock_guard lock{mutex_};
-  if (!has_cluster_users_)
-    table_ = std::make_shared<const user_table>(user_table::pending(anonymous));
+  if (!has_cluster_users_) set_table(user_table::pending(anonymous));
 }
 
 bool user_directory::may_log_denial() const {

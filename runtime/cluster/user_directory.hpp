@@ -11,6 +11,7 @@
 #include "runtime/ports/log_sink.hpp"
 #include "runtime/users/user_table.hpp"
 
+#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -27,6 +28,10 @@ enum class denial : unsigned char {
 /// Returns the role of the clients that have not logged in.
 user_role anonymous_role_of(const cluster_config& cluster);
 
+/// The reason why a request ends when user_directory::withdrawal_count() has changed.
+inline constexpr char rights_withdrawn_text[] =
+    "access rights were withdrawn while the request was waiting; repeat the request";
+
 /// The users of one node. Thread-safe.
 class user_directory {
  public:
@@ -38,6 +43,9 @@ class user_directory {
   /// Returns the current users, or null if every client has all rights. Once the function has
   /// returned a table, it never returns null again.
   std::shared_ptr<const user_table> current() const;
+  /// Returns how many changes have taken a right from any client. A request that was authorized at
+  /// a lower count may no longer be permitted.
+  std::uint64_t withdrawal_count() const { return withdrawal_count_; }
 
   /// Makes `next` the current users.
   void replace(user_table next);
@@ -53,11 +61,14 @@ class user_directory {
               const std::string& user = {}) const;
 
  private:
+  /// The caller must hold the mutex.
+  void set_table(user_table next);
   bool may_log_denial() const;
 
   std::shared_ptr<const clock> clock_;
   std::shared_ptr<log_sink> log_;
   std::shared_ptr<metrics> registry_;
+  std::atomic<std::uint64_t> withdrawal_count_ = 0;
   mutable std::mutex mutex_;  ///< Guards the members below.
   std::shared_ptr<const user_table> table_;
   bool has_cluster_users_ = false;

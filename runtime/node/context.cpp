@@ -11,6 +11,10 @@ std::shared_ptr<const user_table> node_context::current_users() const {
   return users ? users->current() : nullptr;
 }
 
+std::uint64_t node_context::withdrawal_count() const {
+  return users ? users->withdrawal_count() : 0;
+}
+
 std::string node_context::name_of(node_id node) const {
   const auto current = view();
   if (const auto* found = current->find(node)) return found->name;

@@ -114,6 +114,8 @@ struct node_context {
 
   /// Returns the current users, or null if every client has all rights.
   std::shared_ptr<const user_table> current_users() const;
+  /// Returns user_directory::withdrawal_count(), or 0 if `users` is null.
+  std::uint64_t withdrawal_count() const;
   /// Returns the current cluster view.
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.

@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import unittest
@@ -200,6 +201,47 @@ class Recovery(unittest.TestCase):
             target.wait_for_finding("unavailable", "a restore has not finished")
             target.command("restore --from -", stdin=backup)
             target.check_values(keys)
+
+
+class WaitingRequests(unittest.TestCase):
+    def test_lose_the_rights_of_an_old_file(self, pattern=""):
+        with OperatedCluster(pattern + "[timing]\nrequest_timeout_ms = 60000", partitions=1) as cluster:
+            def send(port, text):
+                connection = cluster.cleanups.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT_S))
+                connection.sendall(text.encode())
+                return connection
+
+            def post(path, body=""):
+                return send(cluster.ports["c"], f"POST /api/v1/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}")
+
+            old_file = cluster.config.read_text()
+            secret = cluster.command("users add ann --role operate --file users.toml").split()[-1]
+            cluster.config.write_text(old_file.replace("[cluster]", '[cluster]\nusers = "users.toml"'))
+            cluster.start("abc")
+            cluster.wait_until_ready()
+            cluster.redis("AUTH", "ann", secret)
+            cluster.write(["x"])
+            cluster.kill_all()
+            shutil.rmtree(cluster.directory / "c")
+            cluster.config.write_text(old_file)
+            cluster.start("c")
+            cluster.wait_until("c to start", lambda: cluster.get("c", "/healthz"))
+            waiting = [send(cluster.redis_ports["c"], "GET x\r\n"), send(cluster.redis_ports["c"], "FLUSHALL\r\n"),
+                       post("services/kv/Command", '{"arguments":["DEL","x"]}'), post("nodes/pause")]
+            cluster.start("ab")
+            replies = [each.recv(12).decode(errors="replace") for each in waiting]
+            self.assertEqual([each for each in replies if not re.match(r"-TRYAGAIN|-NOAUTH|-LOADING|HTTP/1.1 [45]", each)], [])
+            cluster.wait_until_ready()
+            cluster.redis("AUTH", "ann", secret)
+            cluster.check_values(["x"])
+
+    @only_in_soak
+    def test_of_leader_leader_lose_their_rights(self):
+        self.test_lose_the_rights_of_an_old_file(LEADER_LEADER)
+
+    @only_in_soak
+    def test_of_leaderless_lose_their_rights(self):
+        self.test_lose_the_rights_of_an_old_file(LEADERLESS)
 
 
 class Status(unittest.TestCase):

@@ -86,7 +86,10 @@ void observe_commit(const commit_event& event) {
   };
   for (const auto& change : event.changes) {
     const auto hidden = entities::hidden_key::parse(change.key);
-    if (hidden) has_work |= owner->index.update(partition, *hidden, change.value, get);
+    if (hidden)
+      has_work |= owner->index.update(partition, *hidden, change.value, get);
+    else
+      owner->index.update_entity(partition, change.key, change.value.has_value());
     if (hidden && hidden->section == entities::section::log && change.value)
       entities::print_committed_lines(*event.node.entity_host, hidden->name, *change.value);
     if (!is_watched) continue;

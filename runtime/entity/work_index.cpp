@@ -3,6 +3,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
+#include "runtime/storage/state/key_hash.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -142,20 +143,32 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
   scan_budget budget;
   const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
     const auto hidden = hidden_key::parse(key);
-    const auto kind = std::string{kinds_.parse_key(key).kind_name};
     if (hidden && (hidden->section == section::tail || hidden->section == section::head))
       found.emplace_back(key, value);  // Their update reads other records.
     else if (hidden)
       update(partition, *hidden, value, get);
-    else if (!kind.empty() && kind.front() != '.' &&
-             std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) == 0)
-      with(partition, [&](partition_work& work) {
-        if (work.unknown_entity_types.size() < 16) work.unknown_entity_types.insert(kind);
-      });
+    else
+      update_entity(partition, key, true);
   });
   for (const auto& [key, value] : found) update(partition, *hidden_key::parse(key), value, get);
   with(partition,
        [next](auto& work) { work.scan_cursor = next == 0 ? std::nullopt : std::optional{next}; });
+}
+
+void work_index::update_entity(std::uint32_t partition, std::string_view stored_key, bool exists) {
+  constexpr std::size_t types_max = 16;
+  constexpr std::size_t sampled_keys_max = 256;
+  const auto kind = kinds_.parse_key(stored_key).kind_name;
+  if (kind.empty() || kind.front() == '.' ||
+      std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) > 0)
+    return;
+  const std::lock_guard lock{mutex_};
+  auto& types = partitions_.at(partition).unknown_entity_types;
+  const auto type = types.try_emplace(std::string{kind}).first;
+  auto& sample = type->second;
+  if (!exists) sample.erase(key_hash(stored_key));
+  if (exists && sample.size() < sampled_keys_max) sample.insert(key_hash(stored_key));
+  if (sample.empty() || types.size() > types_max) types.erase(type);
 }
 
 bool work_index::update(std::uint32_t partition, const hidden_key& key,
@@ -283,8 +296,8 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
       add({queue.size(), queue.bytes(), queue.first_created_ms()});
     total.timers += work.tally.count(work_kind::timer);
     work.tally.add_to(total.types);
-    total.unknown_entity_types.insert(work.unknown_entity_types.begin(),
-                                      work.unknown_entity_types.end());
+    for (const auto& [type, sample] : work.unknown_entity_types)
+      total.unknown_entity_types.insert(type);
     if (!work.park_rules.empty())
       total.park_rules[static_cast<std::uint32_t>(&work - all.data())] = work.park_rules;
     total.dead_letters += work.dead_letters.size();

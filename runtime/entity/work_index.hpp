@@ -107,8 +107,9 @@ struct partition_work {
   std::map<std::string, schedule, std::less<>> effects = {};
   std::set<std::string, std::less<>> dead_letters = {};
   work_tally tally = {};
-  /// Up to 16 entity types that the scan has found in the records, and that the program lacks.
-  std::set<std::string> unknown_entity_types = {};
+  /// The entity types that the records have and the program lacks, each with a bounded sample of
+  /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
+  std::map<std::string, std::set<std::uint64_t>> unknown_entity_types = {};
   std::string park_rules = {};  ///< The serialized ParkRules, or empty.
 
   bool has_pending_work() const {
@@ -162,6 +163,9 @@ class work_index {
   /// @returns true if the relay may have new work, or an effect to stop.
   bool update(std::uint32_t partition, const hidden_key& key, std::optional<std::string_view> value,
               const record_getter& get);
+  /// Records whether the record `stored_key`, which is not hidden, exists in `partition`. The scan
+  /// alone would miss the records that a starting replica applies from its log afterwards.
+  void update_entity(std::uint32_t partition, std::string_view stored_key, bool exists);
 
   /// Returns the messages of `channel` that follow `delivered` without a gap, or that start at the
   /// channel's head if nothing is known to be delivered. Returns nothing if the index has not kept

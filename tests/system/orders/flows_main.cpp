@@ -47,6 +47,15 @@ struct breeder : us::entity<flows::Notes> {
   }
 };
 
+/// Stores a count until a Reset. Each `Number` gives another entity type.
+template <int Number>
+struct container : us::entity<flows::Notes> {
+  using requests = us::list<flows::Item, flows::Reset>;
+
+  void on(flows::Item::Reader) { edit().setCount(1); }
+  void on(flows::Reset::Reader) { erase(); }
+};
+
 /// Inserts the step "screen" before the approval. The step and its undo log a line.
 us::service upgraded_orders() {
   const auto logs = [](const char* text) {
@@ -62,6 +71,8 @@ us::service selected_service() {
   const auto* name = std::getenv("UNDERSTUDY_TEST_SERVICE");
   if (name != nullptr && name == std::string_view{"orders"}) return upgraded_orders();
   auto service = flows::flows_service().add<impatient>("impatient").add<patient>("patient");
+  const std::string suffix = std::getenv("UNDERSTUDY_TEST_RENAMES") != nullptr ? "2" : "";
+  service.add<container<1>>("box" + suffix).add<container<2>>("drawer" + suffix);
   if (std::getenv("UNDERSTUDY_TEST_NO_BREEDER") == nullptr) service.add<breeder>("breeder");
   return service;
 }

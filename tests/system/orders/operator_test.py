@@ -122,6 +122,16 @@ def test_removed_type(cluster):
     wait_for("the other messages", lambda: call(cluster, "flows/follower/r999")[1]["value"] == 3)
 
 
+def test_renamed_type(cluster):
+    """The entities are only in the log, and the one of the type `drawer` was erased there."""
+    for path in ("drawer/erased/Item", "drawer/erased/Reset", "box/kept/Item"):
+        call(cluster, "flows/" + path, {})
+    cluster.kill_all()
+    cluster.start("abc", env={**os.environ, "UNDERSTUDY_TEST_RENAMES": "1"})
+    shows(cluster, "status", "stores entities of the type box,")
+    wait_for("no warning of the erased entity", lambda: "of the type drawer" not in command(cluster, "status"))
+
+
 def test_no_quorum(cluster):
     for node in "bc":
         cluster.kill(node)
@@ -131,6 +141,6 @@ def test_no_quorum(cluster):
 if __name__ == "__main__":
     with Cluster(sys.argv[1], SETTINGS) as running:
         running.start("abc")
-        for test in (test_listing_and_broadcast, test_failing_effect, test_runaway_chain, test_large_event, test_removed_type,
-                     test_no_quorum):
+        for test in (test_listing_and_broadcast, test_failing_effect, test_longest_keys, test_renamed_type, test_runaway_chain,
+                     test_large_event, test_removed_type, test_no_quorum):
             test(running)

@@ -138,7 +138,10 @@ void node_actor::receive(const frame& f) {
   switch (table_.dispatch(f)) {
     case dispatch_result::handled: return;
     case dispatch_result::unknown_type:
-      return fallback_ ? fallback_(f) : report_dropped(*node_, f, "unknown_type");
+      if (fallback_) return fallback_(f);
+      // A reply was still in the mailbox when its ask() ended, and released the reply's address.
+      return report_dropped(*node_, f,
+                            node_->registry->find(f.head().to) ? "unknown_type" : "no_actor");
     case dispatch_result::malformed: return report_dropped(*node_, f, "malformed");
   }
 }

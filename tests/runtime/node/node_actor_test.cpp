@@ -150,6 +150,15 @@ TEST_F(Ask, TimesOutDespiteAFrameOfAnotherTypeAndDropsALateReply) {
   EXPECT_FALSE(exit_reason);
 }
 
+TEST_F(Ask, DoesNotTakeALateReplyInTheMailboxForAnUnknownType) {
+  const envelope reply{0, {node_id_of("b"), node_key}, ask("a").head().from.actor, {}};
+  world.node()->registry->deliver(make_frame<message::Hello>(reply, [](auto) {}));
+  world.node()->registry->deliver(make_frame<message::OpenSession>(reply, [](auto) {}));
+  world.run();
+  EXPECT_EQ(dropped("unknown_type"), 0);
+  EXPECT_EQ(dropped("no_actor"), 1);
+}
+
 TEST_F(Ask, ReportsAnUnsentRequestAndAMalformedReplyAtOnce) {
   reply_to<message::Hello>(ask("a"), [](message::Hello::Builder hello) {
     for (auto pointer : capnp::AnyStruct::Builder{std::move(hello)}.getPointerSection())

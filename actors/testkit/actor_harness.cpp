@@ -16,7 +16,13 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   simulation_ = std::make_unique<simulation>(
       simulation_options{.nodes = {node_}, .auto_start = false},
       [this, object](caf::actor_system& system, const node_ptr& context) {
-        return spawn_plain_actor(system, context, receiver_, object, this);
+        const auto spawned = spawn_plain_actor(system, context, receiver_, object, this);
+        // A call and the coroutine that awaits it own each other.
+        spawned->attach_functor([this] {
+          for (const auto& each : std::exchange(started_calls_, {}))
+            if (const auto started = each.lock()) started->drop_callback();
+        });
+        return spawned;
       });
   auto& host = simulation_->node(node_);
   run_simulation([&] { host.start(); });
@@ -48,6 +54,7 @@ void actor_harness::advance(duration length) {
 
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
+  started_calls_.push_back(result);
   const auto respond = [this, result](bool is_done, const std::string& content) {
     run_in_actor([result, is_done, content] {
       result->complete(

@@ -8,6 +8,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace understudy {
 class simulation;
@@ -38,6 +39,7 @@ class actor_harness final : private call_transport {
   receiver_info receiver_;
   std::string node_;
   probe_table probes_;
+  std::vector<std::weak_ptr<call_state>> started_calls_;
   bool is_running_ = false;  ///< True while the simulation is running actors.
   std::unique_ptr<simulation> simulation_;
 };

@@ -291,5 +291,30 @@ TEST(Alone, RunsAPlainActorWithProbesInVirtualTime) {
   EXPECT_THROW(it.call<Ping>([](auto ping) { ping.setNumber(666); }), std::runtime_error);
 }
 
+/// Holds a token in a coroutine that awaits a read, and crashes at a Ping.
+struct awaiter : us::actor {
+  using requests = us::list<Ping>;
+  explicit awaiter(std::shared_ptr<int> held) : token(std::move(held)) {}
+
+  void start() override { hold(std::move(token)); }
+  void on(Ping::Reader) { throw std::runtime_error{"broken"}; }
+  us::coroutine hold([[maybe_unused]] std::shared_ptr<int> held) { co_await read(awaited); }
+
+  std::shared_ptr<int> token;
+  us::ref<sink> awaited{"k"};
+};
+
+TEST(Alone, DestroysASuspendedCoroutineWithItsActor) {
+  const auto token = std::make_shared<int>();
+  {
+    us::alone<awaiter> it{"a", token};
+    EXPECT_EQ(token.use_count(), 2);
+  }
+  EXPECT_EQ(token.use_count(), 1);
+  us::alone<awaiter> it{"a", token};
+  EXPECT_THROW(it.call<Ping>(), std::runtime_error);
+  EXPECT_EQ(token.use_count(), 1);
+}
+
 }  // namespace
 }  // namespace courier

@@ -50,8 +50,7 @@ endfunction()
 # Defines a fuzz target with its seed generator and its replay test:
 #   fuzz_target(name SOURCES paths-from-root... LINK libraries... PRODUCT paths... SCHEMAS ... LIBRARIES -lx...)
 # The libFuzzer executable is built from PRODUCT, SCHEMAS and LIBRARIES instead of LINK.
-# tests/fuzz/<name>_seeds.cpp writes the seeds. Inputs that caused crashes are kept in
-# regressions/<name>.
+# tests/fuzz/<name>_seeds.cpp writes the seeds. Add each input that has caused a crash to that file.
 function(fuzz_target name)
   cmake_parse_arguments(arg "" "" "SOURCES;PRODUCT;SCHEMAS;LINK;LIBRARIES" ${ARGN})
   set(work ${CMAKE_CURRENT_BINARY_DIR}/${name})
@@ -66,8 +65,7 @@ function(fuzz_target name)
   set_tests_properties(
     ${name}_replay_test
     PROPERTIES FIXTURES_REQUIRED ${name}_seeds
-               ENVIRONMENT
-               "FUZZ_SEEDS=${work}-seeds;FUZZ_REGRESSIONS=${CMAKE_CURRENT_SOURCE_DIR}/regressions/${name}")
+               ENVIRONMENT FUZZ_SEEDS=${work}-seeds)
   if(UNDERSTUDY_FUZZERS)
     fuzz_program(${name} ${work})
   endif()

@@ -2,7 +2,7 @@
 #
 # Runs a fuzzer for SECONDS seconds, starting from the seeds. New inputs are kept in CORPUS, so that
 # the next run resumes from there. An input that causes a crash is written to ${CORPUS}-crashes.
-# Copy such an input to tests/fuzz/regressions.
+# Add such an input to the seeds.
 file(MAKE_DIRECTORY ${CORPUS} ${CORPUS}-crashes)
 execute_process(COMMAND ${FUZZER} -max_total_time=${SECONDS} -timeout=10 -rss_limit_mb=2048 -max_len=4096
                         -print_final_stats=1 -artifact_prefix=${CORPUS}-crashes/ ${CORPUS} ${SEEDS}

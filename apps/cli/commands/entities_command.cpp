@@ -164,16 +164,18 @@ class entities_client {
   }
 
  private:
-  /// Every request is safe to repeat, so a failover only delays the command.
+  /// Every request is safe to repeat, so a failover only delays the command. A node waits for
+  /// a leader by itself, so a request that has used up the request timeout is not repeated.
   json send(const char* method, const std::string& path, query_parameters query = {},
             std::string body = {}) const {
     const http_request request{method, "/api/v1/" + path, std::move(body), std::move(query)};
+    const auto deadline = std::chrono::steady_clock::now() + config_.timing.request_timeout;
     for (int attempt = 1;; ++attempt) {
       auto response =
           call_first_reachable(config_, admin_nodes(config_), request, 2 * call_timeout(config_));
       if (response && response->status == 200) return json::parse(response->body);
       const bool is_final = response && response->status < 500;
-      if (is_final || attempt == 3)
+      if (is_final || attempt == 3 || std::chrono::steady_clock::now() >= deadline)
         throw command_failure{response ? explanation_in(*response) : response.error().text,
                               is_final && response->status != 401 && response->status != 403
                                   ? exit_usage

@@ -136,6 +136,9 @@ def test_no_quorum(cluster):
     for node in "bc":
         cluster.kill(node)
     wait_for("the error of a read", lambda: "no partition has replied" in str(cluster.request("a", "GET", "/api/v1/pending")[1]))
+    attempts = lambda: cluster.output("a").count("action=GET /api/v1/pending/flows/shelf")
+    shows(cluster, "pending list shelf")
+    check(wait_for("the audit line", attempts), 1, "the number of attempts that take a whole timeout")
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@
 #include "apps/cli/launcher/descriptors.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/server_screen.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
@@ -502,10 +503,16 @@ int dispatch(const command_parser& parser, cli_options& cli, const app& applicat
 }
 
 /// Replaces the process with a new start of the program. Returns only after an error.
-int start_again(char** argv) {
+int start_again(char** argv, program_state initial) {
   line_output::shared({})->flush();
   std::error_code ignored;
-  ::execv(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv);
+  std::vector<char*> environment;
+  for (auto& each : initial.environment) environment.push_back(each.data());
+  environment.push_back(nullptr);
+  if (std::filesystem::current_path(ignored) == initial.directory ||
+      ::chdir(initial.directory.c_str()) == 0)
+    ::execve(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv,
+             environment.data());
   return report_failure(std::string{"cannot start again: "} + std::strerror(errno) +
                         "; restart the node");
 }
@@ -522,8 +529,12 @@ int main(int argc, char** argv, const app_factory& make_app) {
   return parser.execute(argc, argv, [&] {
     validate_services(application);
     validate_pages(application);
+    program_state initial;
+    initial.effect_mask = signal_queue::mask_of_other_threads();
+    if (parser.is_selected("run")) program_state::current = &initial;
+    const auto reset = kj::defer([] { program_state::current = nullptr; });
     const auto code = dispatch(parser, cli, application, make_app);
-    return code == start_again_code ? start_again(argv) : code;
+    return code == start_again_code ? start_again(argv, initial) : code;
   });
 }
 

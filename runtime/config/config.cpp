@@ -4,11 +4,13 @@
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/node_validator.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/config/toml_file.hpp"
 
 #include <algorithm>
 #include <cctype>
+#include <locale>
 #include <set>
 
 namespace understudy {
@@ -187,8 +189,7 @@ std::string read_domain(const toml_reader& from, const char* key) {
   constexpr std::size_t domain_bytes_max = 253;
   auto name = from.string_or(key, "");
   const auto is_allowed = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.' ||
-           c == ':';
+    return std::isalnum(c, std::locale::classic()) || c == '-' || c == '_' || c == '.' || c == ':';
   };
   if (name.size() > domain_bytes_max || !std::ranges::all_of(name, is_allowed))
     from.fail(key,
@@ -445,7 +446,7 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   out.timing = *timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
   out.existing = from->boolean_or("existing", false);
-  out.users = from->string_or("users", "");
+  out.users = resolve_path(from->string_or("users", ""));
   if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
   if (from->has("anonymous"))
     out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
@@ -491,11 +492,11 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
       from.has("listen") && (local.contains(node.name) || listen.find("${") == listen.npos))
     node.listen = read_endpoint(from.location("listen"), listen);
   if (!from.has("data")) from.fail("data", "missing");
-  node.data = private_string("data");
+  node.data = resolve_path(private_string("data"));
   if (node.data.empty()) from.fail("data", "must be a directory, is empty");
   node.interface = private_string("interface");
-  node.audit_file = private_string("audit_file");
-  node.tls = private_string("tls");
+  node.audit_file = resolve_path(private_string("audit_file"));
+  node.tls = resolve_path(private_string("tls"));
   if (from.has("tls") && node.tls.empty()) from.fail("tls", "must be a directory, is empty");
   node.certificate_name = from.string_or("certificate_name", "");
   for (const auto& key : endpoint_keys)

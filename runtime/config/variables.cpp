@@ -1,5 +1,7 @@
 #include "runtime/config/variables.hpp"
 
+#include "runtime/config/program_state.hpp"
+
 #include <algorithm>
 #include <cstdlib>
 
@@ -26,7 +28,7 @@ result<std::string> value_of_reference(std::string_view reference) {
   const std::string name{reference.substr(0, separator)};
   if (!is_variable_name(name) || reference.find("${") != reference.npos)
     return malformed_reference();
-  const char* found = std::getenv(name.c_str());
+  const char* found = find_variable(name);
   const std::string value = found == nullptr ? "" : found;
   const auto subject = "the environment variable " + name;
   if (std::ranges::any_of(value, [](unsigned char c) { return c < ' '; }))

@@ -1,6 +1,7 @@
 #include "runtime/live/live_executor.hpp"
 
 #include "runtime/caf/post.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/live/memory/allocator.hpp"
 
 #include <pthread.h>
@@ -186,6 +187,7 @@ live_executor::live_executor(std::chrono::nanoseconds inline_backoff,
       starvation_timeout_(starvation_timeout),
       fallback_worker_(std::make_shared<worker>(lane::bulk)),
       blocking_jobs_(std::make_shared<blocking_jobs>()) {
+  if (program_state::current != nullptr) effect_mask_ = program_state::current->effect_mask;
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
 }
@@ -227,7 +229,8 @@ void live_executor::run_blocking(std::function<void()> job, caf::actor receiver,
   const auto id = blocking_jobs_->add({nullptr, std::move(receiver), std::move(on_done)});
   if (id == 0) return;
   try {
-    std::thread{[jobs = blocking_jobs_, id, job = std::move(job)] {
+    std::thread{[jobs = blocking_jobs_, id, mask = effect_mask_, job = std::move(job)] {
+      if (mask) ::pthread_sigmask(SIG_SETMASK, &*mask, nullptr);
       job();
       jobs->complete(id);
     }}.detach();

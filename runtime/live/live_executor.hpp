@@ -20,8 +20,10 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 namespace understudy {
 
@@ -67,6 +69,7 @@ class live_executor final : public executor {
   std::array<std::unique_ptr<worker>, lane_count> workers_;
   /// The completions of the run_blocking() jobs that are still running.
   std::shared_ptr<blocking_jobs> blocking_jobs_;
+  std::optional<sigset_t> effect_mask_;  ///< The signal mask of the run_blocking() jobs.
   /// The steady clock time, in nanoseconds, until which try_run_inline() queues jobs instead of
   /// running them on the caller's thread.
   std::atomic<std::int64_t> inline_disabled_until_{0};

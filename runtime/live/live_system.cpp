@@ -2,6 +2,7 @@
 
 #include "runtime/live/memory/allocator.hpp"
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/posix/quiet_thread.hpp"
 
 #include <csignal>
 
@@ -11,7 +12,7 @@ live_system::live_system(bool owns_process) {
   if (!owns_process) return;
   retain_freed_memory(true);
   raise_descriptor_limit();
-  std::signal(SIGPIPE, SIG_IGN);
+  ignore_signal(SIGPIPE);
 }
 
 }  // namespace understudy

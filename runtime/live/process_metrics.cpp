@@ -26,7 +26,9 @@ void add_process_metrics(metrics& registry) {
         .add(timeval_seconds(usage.ru_utime) + timeval_seconds(usage.ru_stime));
   double virtual_pages = 0;
   double resident_pages = 0;
-  if (std::ifstream{"/proc/self/statm"} >> virtual_pages >> resident_pages)
+  std::ifstream pages{"/proc/self/statm"};
+  pages.imbue(std::locale::classic());  // The program's locale may group digits with spaces.
+  if (pages >> virtual_pages >> resident_pages)
     registry.make_gauge("process_resident_memory_bytes", "Resident memory of the process")
         .set(resident_pages * static_cast<double>(::sysconf(_SC_PAGESIZE)));
   registry.make_gauge("process_max_fds", "Limit on open file descriptors")

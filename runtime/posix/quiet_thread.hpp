@@ -1,5 +1,5 @@
 #pragma once
-/// Starts threads that leave the signals to the program that hosts them.
+/// Keeps a node's use of signals apart from the program that hosts it, and from child processes.
 
 #include <kj/common.h>
 #include <pthread.h>
@@ -9,6 +9,11 @@
 #include <utility>
 
 namespace understudy {
+
+/// Makes this process ignore a signal. With SIG_IGN, all child processes would ignore it too.
+inline void ignore_signal(int number) {
+  std::signal(number, [](int) {});
+}
 
 /// Runs `f` on a new thread that blocks all signals except those of program faults. The threads
 /// that it starts inherit the mask. A write then returns an error instead of raising SIGPIPE or

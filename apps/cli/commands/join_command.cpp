@@ -10,6 +10,7 @@
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
@@ -44,7 +45,7 @@ bool is_existing_file(const std::string& path) {
 }
 
 result<std::optional<token_parts>> read_join_token(const join_options& options) {
-  const char* variable = std::getenv("UNDERSTUDY_JOIN_TOKEN");
+  const char* variable = find_variable("UNDERSTUDY_JOIN_TOKEN");
   if (options.token_file.empty() && (variable == nullptr || *variable == '\0'))
     return std::optional<token_parts>{};
   const auto text =
@@ -72,7 +73,7 @@ class join_procedure {
     request_.attempt_id = std::stoull(hash_secret(key_).substr(7, 16), nullptr, 16);
     if (*token) return use_token(**token, token_directory);
     if (!own_.keys.contains("tls")) return done{};
-    const auto files = read_tls_files(own_.keys.at("tls"));
+    const auto files = read_tls_files(resolve_path(own_.keys.at("tls")));
     const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
     if (!credentials) return failure{errc::invalid_config, credentials.error().text};
     request_.credentials = *credentials;

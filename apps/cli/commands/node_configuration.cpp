@@ -5,6 +5,7 @@
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/repair.hpp"
 #include "runtime/cluster/schema_rules.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/config/toml_file.hpp"
 #include "runtime/net/join/join_client.hpp"
 #include "runtime/users/user_table.hpp"
@@ -20,7 +21,7 @@ namespace {
 std::optional<join_request> member_request(const own_settings& own) {
   join_request request{own.cluster, {node_id_of(own.name), own.name}};
   if (!own.keys.contains("tls")) return request;
-  const auto files = read_tls_files(own.keys.at("tls"));
+  const auto files = read_tls_files(resolve_path(own.keys.at("tls")));
   const auto credentials = files ? tls_credentials::for_client(*files) : files.error();
   if (!credentials) return std::nullopt;
   request.credentials = *credentials;

@@ -8,6 +8,7 @@
 #include "apps/cli/commands/node_configuration.hpp"
 #include "apps/cli/host/embedded_transport.hpp"
 #include "apps/cli/host/node_runner.hpp"
+#include "runtime/config/program_state.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/posix/quiet_thread.hpp"
@@ -127,6 +128,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   /// A node starts again if the cluster has other settings than the node has assumed.
   void run() {
+    program_state::current = &program_;
     try {
       result<int> code = start_again_code;
       while (code && *code == start_again_code && !is_stopping_) code = run_once();
@@ -171,7 +173,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   }
 
   result<cluster_config> configure(const run_options& settings) {
-    const auto file = options_.config_file + config_text_.path();
+    const auto file = resolve_path(options_.config_file) + config_text_.path();
     if (options_.name.empty() || (file.empty() && options_.join.empty()) ||
         (!options_.config_file.empty() && !options_.config_text.empty()))
       return failure{errc::invalid_config,
@@ -186,7 +188,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     joining.seeds = options_.join;
     joining.node_keys = options_.node_keys;
     joining.file = file;
-    joining.token_file = options_.token_file;
+    joining.token_file = resolve_path(options_.token_file);
     joining.warn = warn;
     return join_cluster(options_.name, joining, language);
   }
@@ -203,6 +205,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     changed_.notify_all();
   }
 
+  const program_state program_;
   const app_factory make_app_;
   const app application_ = make_app_();
   const embedded_node_options options_;

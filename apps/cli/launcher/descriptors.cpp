@@ -1,5 +1,7 @@
 #include "apps/cli/launcher/descriptors.hpp"
 
+#include "runtime/posix/quiet_thread.hpp"
+
 #include <pthread.h>
 
 #include <cerrno>
@@ -32,12 +34,25 @@ bool has_terminal() {
   return static_cast<bool>(owned_socket{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
 }
 
+/// Runs on the thread of an effect, which unblocks the signals for the sake of its child processes.
+/// Blocks the signal on that thread and raises it again, until only the queue can take it.
+void pass_to_queue(int number, siginfo_t*, void* context) {
+  sigaddset(&static_cast<ucontext_t*>(context)->uc_sigmask, number);
+  kill(getpid(), number);
+}
+
 void add_unless_handled(sigset_t& set, int number) {
   struct sigaction current {};
   sigaction(number, nullptr, &current);
   const bool ignored = current.sa_handler == SIG_IGN;
-  const bool handled = !ignored && current.sa_handler != SIG_DFL;  // For example, by a profiler.
-  if (!handled && !(ignored && number == SIGHUP)) sigaddset(&set, number);
+  // A profiler, for example, has a handler of its own.
+  const bool handled =
+      !ignored && current.sa_handler != SIG_DFL && current.sa_sigaction != pass_to_queue;
+  if (handled || (ignored && number == SIGHUP)) return;
+  sigaddset(&set, number);
+  current.sa_sigaction = pass_to_queue;
+  current.sa_flags = SA_SIGINFO | SA_RESTART;
+  sigaction(number, &current, nullptr);
 }
 
 void set_timer(int fd, std::chrono::milliseconds delay) {
@@ -52,7 +67,7 @@ void set_timer(int fd, std::chrono::milliseconds delay) {
 signal_queue::signal_queue(std::initializer_list<int> extra_signals)
     : had_terminal_(has_terminal()) {
   // The kernel sends SIGXFSZ when a file reaches the size limit (ulimit -f).
-  for (int write_signal : {SIGPIPE, SIGXFSZ}) signal(write_signal, SIG_IGN);
+  for (int write_signal : {SIGPIPE, SIGXFSZ}) ignore_signal(write_signal);
   sigset_t set;
   sigemptyset(&set);
   for (int each : extra_signals) sigaddset(&set, each);
@@ -60,6 +75,14 @@ signal_queue::signal_queue(std::initializer_list<int> extra_signals)
   for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_handled(set, each);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   fd_ = checked_fd(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
+}
+
+/// The meaning of SIGHUP depends on its sender, which pass_to_queue() would replace.
+sigset_t signal_queue::mask_of_other_threads() {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGHUP);
+  return set;
 }
 
 std::optional<received_signal> signal_queue::next() {

@@ -7,6 +7,7 @@
 #include "runtime/posix/socket.hpp"
 
 #include <chrono>
+#include <csignal>
 #include <initializer_list>
 #include <optional>
 #include <string>
@@ -29,6 +30,10 @@ class signal_queue {
   /// Creates a queue that also receives `extra_signals`. SIGHUP stays ignored if the process was
   /// started with SIGHUP ignored, as by nohup.
   explicit signal_queue(std::initializer_list<int> extra_signals = {});
+
+  /// Returns the signals that every thread must keep blocked. Any other signal reaches the queue
+  /// even from a thread that unblocks it.
+  static sigset_t mask_of_other_threads();
   int fd() const { return fd_.get(); }
   /// Returns the next pending signal, or nullopt if no signal is pending.
   std::optional<received_signal> next();

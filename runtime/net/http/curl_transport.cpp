@@ -139,6 +139,7 @@ class curl_transfer {
     set(CURLOPT_PROTOCOLS_STR, "http,https");
     set(CURLOPT_TIMEOUT_MS, static_cast<long>(request_.timeout.count()));
     set(CURLOPT_NOSIGNAL, 1L);
+    set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
     set(CURLOPT_QUICK_EXIT, 1L);  // Do not wait for a name lookup after a timeout or a stop.
     set(CURLOPT_ERRORBUFFER, error_.data());
     set(CURLOPT_WRITEFUNCTION, &on_body);
@@ -148,6 +149,11 @@ class curl_transfer {
     if (curl_.easy_getinfo(easy_.get(), CURLINFO_CAPATH, &directory) == CURLE_OK &&
         directory != nullptr)
       set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+  }
+
+  /// Opens a socket that the program's child processes do not inherit.
+  static curl_socket_t open_socket(void*, curlsocktype, curl_sockaddr* address) {
+    return ::socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
   }
 
   /// Ends the transfer once the body exceeds its limit.

@@ -3,6 +3,7 @@
 
 #include "runtime/net/free_ports.hpp"
 #include "tests/actors/entity/flows.hpp"
+#include "tests/support/scoped_variable.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/waiting.hpp"
 
@@ -12,8 +13,11 @@
 #include <gtest/gtest.h>
 
 #include <csignal>
+#include <fcntl.h>
+#include <fstream>
 #include <future>
 #include <sys/resource.h>
+#include <sys/stat.h>
 
 namespace flows {
 namespace {
@@ -57,10 +61,30 @@ struct adder : us::actor {
   }
 };
 
+std::promise<sigset_t> mask_of_effect;
+
+struct mask_reader : us::effect {
+  using messages = us::list<Work>;
+
+  void on(Work::Reader) {
+    sigset_t blocked;
+    ::pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
+    mask_of_effect.set_value(blocked);
+  }
+};
+
+struct mask_asker : us::entity<Notes> {
+  using requests = us::list<Start>;
+
+  void on(Start::Reader) { send<Work>(us::ref<mask_reader>{}); }
+};
+
 us::app embedded_app() {
-  return {.name = "test",
-          .services = {flows_service().add<tally>("tally")},
-          .actors = {us::on_each_node<adder>("adder")}};
+  return {
+      .name = "test",
+      .services = {flows_service().add<tally>("tally").add<mask_asker>("asker").add<mask_reader>(
+          "reader")},
+      .actors = {us::on_each_node<adder>("adder")}};
 }
 
 class EmbeddedNode : public testing::Test {
@@ -144,6 +168,76 @@ TEST_F(EmbeddedNode, LeavesTheSignalsLimitsOutputAndMemoryToTheProgram) {
   EXPECT_EQ(testing::internal::GetCapturedStdout() + testing::internal::GetCapturedStderr(), "");
   EXPECT_THAT(log, HasSubstr("a is up"));
   EXPECT_EQ(own_data.find('y'), own_data.npos);
+}
+
+TEST_F(EmbeddedNode, KeepsItsFilesWhenTheProgramChangesItsDirectoryAndEnvironment) {
+  namespace fs = std::filesystem;
+  const auto restore = kj::defer([before = fs::current_path()] { fs::current_path(before); });
+  fs::create_directories(data_of('d') + "/elsewhere");
+  fs::current_path(data_of('d'));
+  // Node b starts with other settings than the cluster will have, and so reads its file again.
+  const auto start_b = [&](const std::string& tables) {
+    auto text = options_of('b', "abc", tables).config_text;
+    std::ofstream{"b.toml"} << text.replace(text.find(data_of('b')), data_of('b').size(),
+                                            "${DATA}");
+    const us::test::scoped_variable data{"DATA", "b"};
+    return start({.config_file = "b.toml", .name = "b"});
+  };
+  {
+    const std::array nodes{start(options_of('a', "abc")), start_b(""),
+                           start(options_of('c', "abc"))};
+    for (const auto* file : {"../a/cluster-view", "../c/cluster-view"})
+      ASSERT_TRUE(eventually([&] { return fs::exists(file); }));
+    for (const auto& each : nodes) ASSERT_TRUE(each->wait_until_ready(60s));
+  }
+  fs::remove_all("b");
+  const auto b = start_b("partitions = 2");
+  fs::current_path("elsewhere");
+  const std::array others{start(options_of('a', "abc")), start(options_of('c', "abc"))};
+  ASSERT_TRUE(b->wait_until_ready(60s));
+  EXPECT_TRUE(eventually([&] { return b->call<Item>(visits).wait().done(); }));
+  EXPECT_TRUE(fs::is_empty("."));
+}
+
+TEST_F(EmbeddedNode, RunsEffectsWithTheSignalMaskOfTheProgram) {
+  std::unique_ptr<us::embedded_node> node;
+  std::jthread{[&] {
+    sigset_t own;
+    ::sigemptyset(&own);
+    ::sigaddset(&own, SIGUSR1);
+    ::pthread_sigmask(SIG_SETMASK, &own, nullptr);
+    node = start_ready(options_of('a'));
+  }};
+  mask_of_effect = {};
+  auto reported = mask_of_effect.get_future();
+  ASSERT_TRUE(node->call<Start>(us::ref<mask_asker>{"k"}).wait().done());
+  const auto blocked = reported.get();
+  EXPECT_TRUE(::sigismember(&blocked, SIGUSR1));
+  EXPECT_FALSE(::sigismember(&blocked, SIGTERM));
+}
+
+TEST_F(EmbeddedNode, IgnoresTheLocaleAndUmaskAndPassesNoDescriptorToAChild) {
+  struct grouped_digits : std::numpunct<char> {
+    std::string do_grouping() const override { return "\3"; }
+  };
+  const auto restore = kj::defer(
+      [mask = ::umask(0), locale = std::locale::global({std::locale{}, new grouped_digits})] {
+        ::umask(mask);
+        std::locale::global(locale);
+      });
+  const auto inherited = [] {
+    std::vector<int> found;
+    for (int each = 0; each < 1024; ++each)
+      if (::fcntl(each, F_GETFD) == 0) found.push_back(each);
+    return found;
+  };
+  const auto before = inherited();
+  const auto a = start_ready(options_of('a', "a", "[log]\nsegment_bytes = 1048576"));
+  const auto b = start_ready({.name = "b",
+                              .join = {address_of('a')},
+                              .node_keys = {{"address", address_of('b')}, {"data", data_of('b')}}});
+  EXPECT_TRUE(eventually([&] { return inherited() == before; }));
+  EXPECT_EQ(std::filesystem::status(data_of('b')).permissions(), std::filesystem::perms::owner_all);
 }
 
 TEST_F(EmbeddedNode, KeepsItsRecordsWithinMemoryMax) {

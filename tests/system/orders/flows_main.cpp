@@ -6,19 +6,24 @@
 
 #include <condition_variable>
 #include <cstdlib>
+#include <filesystem>
 #include <mutex>
 
 namespace {
 
 namespace us = understudy;
 
-/// Prints when it starts, and when it is asked to stop.
+/// Prints when it starts, and when it is asked to stop. Also changes the working directory, and
+/// lets a child process print the signals that it has inherited.
 struct patient : us::effect {
   using messages = us::list<flows::Work>;
 
   void on(flows::Work::Reader) {
     std::mutex mutex;
     std::unique_lock lock{mutex};
+    std::filesystem::create_directory("elsewhere");
+    std::filesystem::current_path("elsewhere");
+    if (std::system("exec grep -E 'SigBlk|SigIgn' /proc/self/status") != 0) return;
     std::puts("the attempt has started");
     std::fflush(stdout);
     std::condition_variable_any{}.wait(lock, stop_token(), [] { return false; });

@@ -4,6 +4,7 @@
 - Kills nodes during 200 orders, upgrades the program by one inserted step while orders wait, and checks money and stock.
 - Carries a table, a fan-out and an open request through a backup, and a restore into RocksDB.
 - Asks a running effect to stop.
+- Keeps the working directory and the signals of a node and of its effects apart.
 
 Usage: orders_test.py ORDERS_PROGRAM FLOWS_PROGRAM
 """
@@ -14,6 +15,7 @@ import itertools
 import os
 import pathlib
 import re
+import signal
 import sys
 
 sys.dont_write_bytecode = True
@@ -138,6 +140,22 @@ def test_restore(program):
         wait_for("the stop request", has_printed("the attempt was asked to stop"))
 
 
+def test_process_state(flows):
+    """An effect changes the working directory, starts a child process, and runs while the node gets SIGTERM."""
+    with Cluster(flows, 'profile = "lan"\n[service.flows]', "a") as cluster:
+        cluster.start("a")
+        cluster.wait_until_ready()
+        wait_for("the call", lambda: cluster.request("a", "POST", "/api/v1/services/flows/impatient/i/Start", {})[0] == 200)
+        wait_for("the attempt", lambda: "the attempt has started" in cluster.output("a"))
+        wait_for("a new view on disk", lambda: cluster.request("a", "POST", "/api/v1/nodes/pause")[1].get("behind") == [])
+        cluster.processes["a"].terminate()
+        signals = 1 << signal.SIGTERM - 1 | 1 << signal.SIGPIPE - 1
+        masks = {int(each, 16) & signals for each in re.findall(r"Sig\w+:\s(\w+)", cluster.output("a"))}
+        check((cluster.processes["a"].wait(), masks, (cluster.directory / "elsewhere/a").exists()), (0, {0}, False),
+              "the exit code, the signals that a child blocks or ignores, and a second data directory")
+
+
 if __name__ == "__main__":
     test_orders(*sys.argv[1:3])
     test_restore(sys.argv[2])
+    test_process_state(sys.argv[2])

@@ -1,12 +1,12 @@
 #include "apps/cli/admin_client.hpp"
 
 #include "actors/http/admin_responses.hpp"
+#include "apps/cli/output.hpp"
 #include "apps/cli/server_screen.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
-#include "runtime/printable.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <fmt/format.h>
@@ -96,10 +96,10 @@ std::string explanation_in(const http_response& response) {
 
 void warn_of_nodes_behind(const std::vector<std::string>& names) {
   for (const auto& each : names)
-    fmt::print(stderr,
+    print_line(stderr,
                "warning: {} has not confirmed the change, and follows when it reaches another "
-               "node; stop it if it is revoked, or if the change cannot wait\n",
-               printable(each));
+               "node; stop it if it is revoked, or if the change cannot wait",
+               each);
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

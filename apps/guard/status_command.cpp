@@ -1,6 +1,7 @@
 #include "actors/replica/reporting.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
+#include "apps/cli/output.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
@@ -56,7 +57,7 @@ node_report query(const config& settings, const understudy::node_config& node) {
       report.row += fmt::format("{:12}  {}\n", "", understudy::printable(group.getReason().cStr()));
   }
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
-    report.row += fmt::format("{:12}  {}\n", "", warning.cStr());
+    report.row += fmt::format("{:12}  {}\n", "", understudy::printable(warning.cStr()));
   return report;
 }
 
@@ -79,7 +80,7 @@ int show_status(const config& settings, bool json) {
     rows += report.row;
     objects += (objects.empty() ? "" : ",") + report.json;
   }
-  fmt::print("{}", json ? "[" + objects + "]\n" : rows);
+  understudy::print_document(json ? "[" + objects + "]\n" : rows);
   return any_active ? exit_ok : exit_failed;
 }
 
@@ -95,7 +96,7 @@ int hand_over(const config& settings) {
   while (std::chrono::steady_clock::now() < deadline) {
     if (const auto* current = find_active_node(settings);
         current != nullptr && current != previous) {
-      std::printf("%s took over from %s\n", current->name.c_str(), previous->name.c_str());
+      understudy::print_line("{} took over from {}", current->name, previous->name);
       return exit_ok;
     }
     std::this_thread::sleep_for(handover_poll_interval);
@@ -126,8 +127,8 @@ int print_config_summary(const config& settings) {
   std::string addresses;
   for (const auto& each : settings.addresses)
     addresses += (addresses.empty() ? "" : ", ") + to_string(each);
-  std::printf("%s is valid: %s on one of the nodes %s\n", settings.cluster.file.c_str(),
-              addresses.c_str(), names.c_str());
+  understudy::print_line("{} is valid: {} on one of the nodes {}", settings.cluster.file, addresses,
+                         names);
   return exit_ok;
 }
 

@@ -29,6 +29,8 @@ const std::vector<banned>& banned_words() {
     paths.emplace_back("tests/support/waiting.hpp");
     return paths;
   }();
+  static const std::vector<std::string_view> commands{"apps/cli/", "apps/guard/", "apps/balance/"};
+  constexpr auto escape = "use apps/cli/output.hpp, which escapes control characters";
   static const std::vector<banned> words{
       {"steady_clock::now", product, live, "use the clock port"},
       {"system_clock::now", product, live, "use the clock port"},
@@ -55,6 +57,11 @@ const std::vector<banned>& banned_words() {
        everything,
        {"runtime/caf/"},
        "send any struct with understudy::post()"},
+      {"fmt::print", commands, {"apps/cli/output.hpp"}, escape},
+      {"printf(", commands, {}, escape},
+      {"puts(", commands, {"apps/cli/output.hpp"}, escape},
+      {"std::cout", commands, {}, escape},
+      {"std::cerr", commands, {}, escape},
       {"[=]", everything, {}, "name what is captured"},
       {"[=,", everything, {}, "name what is captured"},
       {"using namespace std;", everything, {}, "write std::"},

@@ -61,10 +61,11 @@ class progress_display {
     const auto now = std::chrono::steady_clock::now();
     if (now - last_shown_ < std::chrono::milliseconds{is_terminal_ ? 200 : 2000}) return;
     last_shown_ = now;
-    fmt::print(stderr, "{}{}{}", is_terminal_ ? "\r\033[K" : "", text, is_terminal_ ? "" : "\n");
+    clear();
+    print_text(stderr, text, is_terminal_ ? "" : "\n");
   }
   void clear() const {
-    if (is_terminal_) fmt::print(stderr, "\r\033[K");
+    if (is_terminal_) print_text(stderr, "", "\r\033[K");
   }
 
  private:
@@ -164,7 +165,7 @@ result<backup::byte_source> open_backup_file(const std::string& path) {
 
 void print_backup_warnings(const backup::manifest& content) {
   for (const auto& each : content.warnings)
-    fmt::print(stderr, "warning: the backup may lack writes or messages: {}\n", printable(each));
+    print_line(stderr, "warning: the backup may lack writes or messages: {}", each);
 }
 
 std::string describe_backup(const backup::manifest& content, const backup::totals& size) {
@@ -199,7 +200,7 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   if (const auto saved = report ? target.commit() : status{report.error()}; !saved)
     return report_failure("no backup was written: " + saved.error().text);
   print_backup_warnings((*report).content);
-  fmt::print(options.to == "-" ? stderr : stdout, "saved to {}: {}\n", target.name(),
+  print_line(options.to == "-" ? stderr : stdout, "saved to {}: {}", target.name(),
              describe_backup((*report).content, (*report).size));
   return exit_ok;
 }
@@ -224,7 +225,7 @@ int run_restore_command(const app& application, const cluster_config* config,
   progress.clear();
   if (!report) return report_failure(report.error().text);
   print_backup_warnings((*report).content);
-  fmt::print("{} {}: {}\n", options.verify_only ? "verified" : "restored", options.from,
+  print_line("{} {}: {}", options.verify_only ? "verified" : "restored", options.from,
              describe_backup((*report).content, (*report).size));
   return exit_ok;
 }

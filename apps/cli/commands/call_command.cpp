@@ -79,13 +79,13 @@ int call_service(const app& application, const cluster_config& config, call_opti
   if (!response) return report_failure(response.error().text);
   if (const auto location = response->headers.find("Location");
       location != response->headers.end()) {
-    std::puts(response->body.c_str());
+    print_document(response->body);
     return report_failure("the request is still open; a GET of " + location->second +
                           " waits for the reply");
   }
   const auto code = print_response(*response);
   if (const auto age = response->headers.find("Understudy-Age-Ms"); age != response->headers.end())
-    std::fprintf(stderr, "staleness at most %s ms\n", age->second.c_str());
+    print_line(stderr, "staleness at most {} ms", age->second);
   return response->body.find("\"exists\":false") != std::string::npos && code == exit_usage
              ? exit_failed
              : code;

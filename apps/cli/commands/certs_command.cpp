@@ -57,8 +57,9 @@ int run_certs_command(const certs_options& options,
     const auto validity = valid_for_days(options.days.value_or(3650));
     if (const auto made = create_authority(options.directory, validity, permitted); !made)
       return report_failure(made.error().text);
-    fmt::print("{0}/ca.crt: a new authority, valid until {1}\nkeep {0}/ca.key off the nodes\n",
-               options.directory, utc_text(validity.not_after));
+    print_line("{}/ca.crt: a new authority, valid until {}", options.directory,
+               utc_text(validity.not_after));
+    print_line("keep {}/ca.key off the nodes", options.directory);
     return exit_ok;
   }
   const auto config = load_cluster();
@@ -68,7 +69,7 @@ int run_certs_command(const certs_options& options,
   const auto directory = options.directory + "/" + options.name;
   if (const auto issued = issue_certificate(options.directory, *request, directory); !issued)
     return report_failure(issued.error().text);
-  fmt::print("{}: a certificate for {}, valid until {}\n", directory,
+  print_line("{}: a certificate for {}, valid until {}", directory,
              fmt::join((*request).names, ", "), utc_text((*request).validity.not_after));
   return exit_ok;
 }

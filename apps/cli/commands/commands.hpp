@@ -19,7 +19,7 @@ namespace understudy {
 /// Prints the body of a node's HTTP response, to stdout for status 200 and to stderr otherwise.
 /// Returns the exit code that corresponds to the status.
 inline int print_response(const http_response& response) {
-  std::fprintf(response.status == 200 ? stdout : stderr, "%s\n", response.body.c_str());
+  print_document(response.body, response.status == 200 ? stdout : stderr);
   if (response.status == 200) return exit_ok;
   return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }

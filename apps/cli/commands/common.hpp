@@ -4,8 +4,8 @@
 
 #include <understudy/error.hpp>
 
+#include "apps/cli/output.hpp"
 #include "runtime/ports/log_sink.hpp"
-#include "runtime/printable.hpp"
 
 #include <cstdio>
 #include <functional>
@@ -23,7 +23,7 @@ constexpr int start_again_code = -1;
 
 /// Prints `text` to stderr as one line, with control characters escaped, and returns `code`.
 inline int report_failure(const std::string& text, int code = exit_failed) {
-  std::fprintf(stderr, "%s\n", printable(text).c_str());
+  print_text(stderr, text);
   return code;
 }
 /// Prints an error in the command line or configuration file to stderr and returns exit_usage.

@@ -31,11 +31,13 @@ class dead_letter_client {
       rows.push_back({each.getId(), each.getKind(), each.getFrom(), each.getTo(), each.getType(),
                       each.getFailure()});
     if (rows.size() > 1) print(rows);
-    fmt::print("{} has {} dead letter{}", service_, listed.getTotal(),
-               listed.getTotal() == 1 ? "" : "s");
-    if (listed.getTotal() >= rows.size()) fmt::print("; {} are listed", rows.size() - 1);
-    if (listed.hasCursor()) fmt::print("; continue with --cursor {}", listed.getCursor().cStr());
-    fmt::print("\n");
+    auto summary = fmt::format("{} has {} dead letter{}", service_, listed.getTotal(),
+                               listed.getTotal() == 1 ? "" : "s");
+    if (listed.getTotal() >= rows.size())
+      summary += fmt::format("; {} are listed", rows.size() - 1);
+    if (listed.hasCursor())
+      summary += fmt::format("; continue with --cursor {}", listed.getCursor().cStr());
+    print_line("{}", summary);
     return exit_ok;
   }
 
@@ -44,7 +46,7 @@ class dead_letter_client {
     const auto response = send("POST", "/" + id + "/" + action);
     if (!response) return report_failure(id + ": " + response.error().text);
     if ((*response).status != 200) return report_failure(id + ": " + (*response).body);
-    fmt::print("{}: {}ed\n", id, action);
+    print_line("{}: {}ed", id, action);
     return exit_ok;
   }
 
@@ -52,7 +54,7 @@ class dead_letter_client {
   int apply_to_all(const std::string& action) const {
     tally counts;
     const int code = apply_to_pages(action, counts);
-    fmt::print("{}: {} {}ed, {} failed, {} skipped{}\n", service_, counts.succeeded, action,
+    print_line("{}: {} {}ed, {} failed, {} skipped{}", service_, counts.succeeded, action,
                counts.failed, counts.skipped,
                code == exit_ok ? "" : "; the remaining dead letters were not tried");
     return counts.failed + counts.skipped > 0 ? exit_failed : code;
@@ -116,7 +118,7 @@ int resume_tasks(const cluster_config& config) {
       config, admin_nodes(config), {"POST", "/api/v1/tasks/resume", ""}, call_timeout(config));
   if (!response) return report_failure(response.error().text);
   if ((*response).status != 202) return print_response(*response);
-  fmt::print("the reachable nodes run their parked periodic tasks again\n");
+  print_line("the reachable nodes run their parked periodic tasks again");
   return exit_ok;
 }
 

@@ -184,7 +184,7 @@ class entities_client {
     }
   }
 
-  static void print_json(const json& document) { fmt::print("{}\n", document.dump()); }
+  static void print_json(const json& document) { print_document(document.dump()); }
 
   void expect_words(std::size_t min, std::size_t max, const std::string& usage) const {
     if (words_.size() < min || words_.size() > max) throw command_failure{"usage: " + usage};

@@ -253,12 +253,12 @@ status print_new_token(const cluster_config& cluster, const token_options& optio
       !called)
     return called;
   if (!options.authority.empty())
-    fmt::print(stderr,
+    print_line(stderr,
                "The cluster has a new intermediate authority, valid for one year. {}/ca.key has "
-               "not left this machine.\n",
+               "not left this machine.",
                options.authority);
-  fmt::print(stderr, "On the new node, pass this token to run --join with --token-file FILE:\n");
-  fmt::print("{}\n", reply.getToken().cStr());
+  print_line(stderr, "On the new node, pass this token to run --join with --token-file FILE:");
+  print_line("{}", reply.getToken().cStr());
   return done{};
 }
 

@@ -84,15 +84,14 @@ int transfer_leadership(const discovered_cluster& found, lead_options options) {
   // on the target stay there.
   if (count == 1) leaders->erase(options.node);
   if (leaders->empty()) {
-    std::printf("%s leads %s already, in epoch %llu\n", options.node.c_str(),
-                options.service.c_str(), static_cast<unsigned long long>(epoch));
+    print_line("{} leads {} already, in epoch {}", options.node, options.service, epoch);
     return exit_ok;
   }
   bool all_succeeded = true;
   for (const auto& [node, groups] : *leaders) {
     const auto reply = request_transfer(config, options, node);
     if (reply)
-      std::puts((*reply).c_str());
+      print_line("{}", *reply);
     else
       report_failure(reply.error().text);
     all_succeeded = all_succeeded && reply;

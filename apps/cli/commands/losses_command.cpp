@@ -53,7 +53,7 @@ void write_loss_list(message::LossList::Builder out, const loss_list& list) {
 }
 
 void print_json(const loss_list& list) {
-  fmt::print("{}\n", make_json<message::LossList>([&](auto out) { write_loss_list(out, list); }));
+  print_document(make_json<message::LossList>([&](auto out) { write_loss_list(out, list); }));
 }
 
 void print_conflicts(const loss_list::service_conflicts& entry) {
@@ -89,18 +89,18 @@ void print_table(const loss_list& list) {
       ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);
     if (entry.state == loss_state::UNCERTAIN && lost.kind == loss_kind::ACKNOWLEDGED) ++uncertain;
   }
-  fmt::print(
+  print_line(
       "{} acknowledged and lost, {} unacknowledged and lost, {} dropped by the journal size "
-      "limit\n",
+      "limit",
       acknowledged, unacknowledged, list.dropped);
   if (uncertain > 0)
-    fmt::print(
+    print_line(
         "{} acknowledged and uncertain: lost, or executed again meanwhile; --replay submits them "
-        "with --uncertain only\n",
+        "with --uncertain only",
         uncertain);
   for (const auto& each : list.write_conflicts) print_conflicts(each);
   if (list.unreadable_bytes > 0)
-    fmt::print("{} bytes cannot be read: damaged, or left by a crash\n", list.unreadable_bytes);
+    print_line("{} bytes cannot be read: damaged, or left by a crash", list.unreadable_bytes);
 }
 
 }  // namespace

@@ -70,13 +70,13 @@ std::string moved_group_name(node_list::Move::Reader move) {
 }
 
 void print_moves(node_list::Reader list) {
-  if (list.getMoves().size() == 0) return fmt::print("no move is in progress\n");
+  if (list.getMoves().size() == 0) return print_line("no move is in progress");
   text_table rows{{"MOVE", "FROM", "TO", "STEP", "COPIED", "WAITS FOR"}};
   for (const auto each : list.getMoves())
     rows.push_back({moved_group_name(each), or_dash(each.getFrom()), or_dash(each.getTo()),
                     each.getStep(), fmt::format("{} %", each.getPercent()),
                     or_dash(each.getWaitsFor())});
-  fmt::print("\n");
+  print_line("");
   print(rows);
 }
 
@@ -118,7 +118,7 @@ int list_nodes(const cluster_config& config, bool json) {
   if (const auto fetched = fetch_document(config, nodes, cluster); !fetched)
     return report_failure(fetched.error().text);
   const auto list = cluster.asReader().getMembership();
-  json ? fmt::print("{}\n", to_json_document(list)) : print_node_list(list);
+  json ? print_document(to_json_document(list)) : print_node_list(list);
   return exit_ok;
 }
 
@@ -181,9 +181,9 @@ class departure_watcher {
                               " is active again, because somebody ran nodes undrain; repeat the "
                               "command if that was a mistake");
       if (each.getMembership() == "drained" && !is_removal_) {
-        fmt::print(
+        print_line(
             "{0} is drained and can be stopped; next, run nodes remove {0}, or nodes undrain {0} "
-            "to use the node again\n",
+            "to use the node again",
             name_);
         return exit_ok;
       }
@@ -192,9 +192,9 @@ class departure_watcher {
       if (std::exchange(last_line_, line) != line) print_line("{}", line);
       return std::nullopt;
     }
-    fmt::print(
+    print_line(
         "{0} is removed, and stops by itself; next, delete its data directory, and take {0} out of "
-        "the configuration files\n",
+        "the configuration files",
         name_);
     return exit_ok;
   }
@@ -207,10 +207,10 @@ class departure_watcher {
     };
     if (std::ranges::none_of(config_.services, has_several_writers)) return;
     if (std::exchange(has_warned_, true)) return;
-    fmt::print(
+    print_line(
         "warning: {0} is unreachable, so writes that only {0} has stored (acknowledge = \"async\") "
         "are lost; "
-        "keep {0} stopped, because {0} accepts such writes until it learns of its removal\n",
+        "keep {0} stopped, because {0} accepts such writes until it learns of its removal",
         name_);
   }
 
@@ -241,18 +241,18 @@ int change_membership(const cluster_config& config, const nodes_options& options
   std::erase(behind, options.name);
   warn_of_nodes_behind(behind);
   if (options.action == "revoke") {
-    fmt::print(
+    print_line(
         "the keys of {0} are revoked; next, stop {0}, which still serves its old users, and remove "
-        "it, or replace it with a new certificate\n",
+        "it, or replace it with a new certificate",
         options.name);
     return exit_ok;
   }
   if (options.action == "undrain") {
-    fmt::print("{} is active, and receives replicas again; follow the moves with: nodes list\n",
+    print_line("{} is active, and receives replicas again; follow the moves with: nodes list",
                options.name);
     return exit_ok;
   }
-  fmt::print("{} is {}; {}\n", options.name, options.action == "drain" ? "draining" : "leaving",
+  print_line("{} is {}; {}", options.name, options.action == "drain" ? "draining" : "leaving",
              options.no_wait ? "follow the moves with: nodes list"
                              : "the moves continue if you interrupt this command");
   return options.no_wait ? exit_ok
@@ -271,9 +271,9 @@ int control_moves(const cluster_config& config, const std::string& action) {
   if (from_json((*response).body, reply, unknown_fields::skip))
     warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
   if (action == "resume")
-    fmt::print("the moves continue; follow them with: nodes list\n");
+    print_line("the moves continue; follow them with: nodes list");
   else
-    fmt::print("{}all moves are paused, so no replica is rebuilt; continue with: nodes resume\n",
+    print_line("{}all moves are paused, so no replica is rebuilt; continue with: nodes resume",
                action == "cancel" ? "the copies in progress are cancelled, and " : "");
   return exit_ok;
 }
@@ -302,9 +302,9 @@ int run_nodes_command(const cluster_config& config, const cluster_view& view,
   // The view does not record the former members of the metadata group.
   if (code == exit_ok && !view.authority_id.empty() &&
       (options.action == "remove" || options.action == "revoke"))
-    fmt::print(stderr,
+    print_line(stderr,
                "note: if {} has ever been in the metadata group, its disk has the key of the "
-               "intermediate authority; erase the disk, or rotate the authority\n",
+               "intermediate authority; erase the disk, or rotate the authority",
                options.name);
   return code;
 }

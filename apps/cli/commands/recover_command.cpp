@@ -65,7 +65,7 @@ status confirm_recovery() {
   if (::isatty(STDIN_FILENO) == 0)
     return failure{errc::invalid_input,
                    "nothing was changed: there is no terminal to confirm the recovery; pass --yes"};
-  fmt::print("This cannot be undone. Type yes to continue: ");
+  print_text(stdout, "This cannot be undone. Type yes to continue: ", "");
   std::fflush(stdout);
   std::string answer;
   std::getline(std::cin, answer);
@@ -144,9 +144,9 @@ int run_recover_command(const app& application, const cluster_config& config,
     return report_failure(started.error().text);
   if (!await_recovery(config, schema))
     return report_failure("the recovery has not finished; run `status`, and repeat this command");
-  fmt::print(
+  print_line(
       "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "
-      "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.\n");
+      "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.");
   return exit_ok;
 }
 

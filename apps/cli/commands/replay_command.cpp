@@ -228,15 +228,14 @@ int replay_losses(const app& application, const cluster_config& config,
       return report_failure(result.error().text,
                             result.error().code == errc::not_found ? exit_usage : exit_failed);
   }
-  fmt::print("{} replayed, {} failed\n", progress.replayed, progress.failed);
+  print_line("{} replayed, {} failed", progress.replayed, progress.failed);
   for (const auto& each : options.entries)
     if (!progress.listed_names.contains(each)) return usage_error("there is no loss " + each);
   if (progress.uncertain > 0)
-    fmt::print(
-        "{} skipped: they may have been executed again meanwhile; --uncertain replays them\n",
-        progress.uncertain);
+    print_line("{} skipped: they may have been executed again meanwhile; --uncertain replays them",
+               progress.uncertain);
   if (progress.changed > 0)
-    fmt::print("{} skipped: their records were modified after the loss; --overwrite replays them\n",
+    print_line("{} skipped: their records were modified after the loss; --overwrite replays them",
                progress.changed);
   return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
 }

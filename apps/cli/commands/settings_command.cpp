@@ -113,9 +113,9 @@ result<text_store> offline_store(const std::string& directory, std::string_view 
     const auto valid = check_repair(*view, is_users ? repair{.users = next.users} : next);
     const auto stored = valid ? store_repair(*disk, next) : valid;
     if (stored)
-      fmt::print(stderr,
+      print_line(stderr,
                  "Start the node. It uses the change at once, and passes it to the other nodes "
-                 "when the metadata group has a majority.\n");
+                 "when the metadata group has a majority.");
     return stored;
   };
   return text_store{[current] { return current.text; }, save};
@@ -127,7 +127,7 @@ int run_settings_command(const settings_options& options, const cluster_config& 
   const auto current = store.load();
   if (!current) return report_failure(current.error().text);
   if (options.action == "show") {
-    fmt::print("{}", *current);
+    print_document(*current);
     return exit_ok;
   }
   const auto next = with_removed_services(file.file_settings, *current);

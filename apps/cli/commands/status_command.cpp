@@ -120,7 +120,7 @@ void print_memory(cluster_status::Reader cluster) {
     if (const auto memory = node.getStatus().getMemory(); memory.getLimit() > 0)
       uses.push_back(fmt::format("{} {} of {}", node.getNode().cStr(), memory.getUsed() >> 20,
                                  mebibytes_text(memory.getLimit())));
-  if (!uses.empty()) fmt::print("memory: {}\n", fmt::join(uses, ", "));
+  if (!uses.empty()) print_line("memory: {}", fmt::join(uses, ", "));
 }
 
 void print_backends(cluster_status::Reader cluster) {
@@ -131,7 +131,7 @@ void print_backends(cluster_status::Reader cluster) {
                       std::to_string(status.getVotesUp()), std::to_string(status.getVotesDown()),
                       status.getReason()});
   if (rows.size() == 1) return;
-  fmt::print("\n");
+  print_line("");
   print(rows);
 }
 
@@ -157,7 +157,7 @@ void print_outboxes(cluster_status::Reader cluster) {
     capnp::MallocMessageBuilder arena;
     auto sum = arena.initRoot<message::NodeStatus::Outbox>();
     sum_outboxes(statuses, name, sum);
-    fmt::print("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters\n", name,
+    print_line("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters", name,
                sum.getMessages(), sum.getOldestMillis(), sum.getTimers(), sum.getDeadLetters());
     std::vector<std::string> largest;
     for (const auto each : sum.getTypes().asReader())
@@ -177,8 +177,7 @@ void print_application_versions(cluster_status::Reader cluster) {
       nodes_by_version[node.getStatus().getApplicationVersion()].push_back(node.getNode());
   if (nodes_by_version.size() == 1 && nodes_by_version.contains("")) return;
   for (const auto& [name, nodes] : nodes_by_version)
-    fmt::print("{} on {}\n", name.empty() ? "no version" : "version " + name,
-               fmt::join(nodes, ", "));
+    print_line("{} on {}", name.empty() ? "no version" : "version " + name, fmt::join(nodes, ", "));
 }
 
 /// Prints for each node whether the node holds the virtual IPs, and the reason.
@@ -249,9 +248,9 @@ int show_status(const discovered_cluster& found, const status_options& options) 
     if (has_denied_access(node)) refusal = node.getError().cStr();
   }
   if (options.json)
-    fmt::print("{}\n", to_json_document(cluster));
+    print_document(to_json_document(cluster));
   else if (!any_reached && !refusal.empty())
-    fmt::print(stderr, "{}\n", printable(refusal));
+    print_line(stderr, "{}", refusal);
   else
     print_table(found.config, cluster, options.partitions);
   return cluster.getVerdict().getLevel() == "unavailable" ? exit_failed : exit_ok;

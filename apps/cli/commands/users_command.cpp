@@ -93,7 +93,7 @@ int run_users_command(const users_options& options, const text_store& store) {
     if (!users)
       return report_failure(users.error().text, options.file.empty() ? exit_failed : exit_usage);
     if (options.action == "list") print_users(*users);
-    if (options.action == "export") fmt::print("{}", users->to_toml());
+    if (options.action == "export") print_document(users->to_toml());
     if (options.name.empty()) return exit_ok;
     const bool had_operator = users->has_operator();
     const auto report = change_users(*users, options);
@@ -104,7 +104,7 @@ int run_users_command(const users_options& options, const text_store& store) {
           " is the last user with the role operate; add another operator first, or pass --force");
     const auto saved = store.save(users->to_toml());
     if (saved) {
-      fmt::print("{}\n", *report);
+      print_document(*report);
       return exit_ok;
     }
     if (saved.error().code != errc::overloaded || attempt == 30)

@@ -1,5 +1,6 @@
 #include "apps/cli/launcher/service_notifier.hpp"
 
+#include "apps/cli/output.hpp"
 #include "runtime/posix/socket.hpp"
 
 #include <cerrno>
@@ -27,8 +28,8 @@ void service_notifier::send(const std::string& message) const {
   (void)::setsockopt(socket.get(), SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
   if (::sendto(socket.get(), message.data(), message.size(), MSG_NOSIGNAL,
                reinterpret_cast<const sockaddr*>(&target), size) < 0)
-    std::fprintf(stderr, "cannot notify the service manager: %s; check NOTIFY_SOCKET\n",
-                 std::strerror(errno));
+    print_line(stderr, "cannot notify the service manager: {}; check NOTIFY_SOCKET",
+               std::strerror(errno));
 }
 
 }  // namespace understudy

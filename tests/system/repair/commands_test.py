@@ -195,6 +195,8 @@ class Recovery(unittest.TestCase):
         with OperatedCluster("") as target:
             target.command("restore --verify-only --from -", stdin=backup)
             target.command("restore --verify-only --from -", stdin=backup[:-1], code=1)
+            (target.directory / "\033c").write_bytes(backup)
+            self.assertIn(r"verified \x1bc", target.command("restore --verify-only --from \033c"))
             target.start("abc")
             target.wait_until_ready()
             target.command("restore --from -", stdin=backup[:-1], code=1)

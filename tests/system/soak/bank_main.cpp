@@ -1,7 +1,11 @@
 // The bank that soak_test.py runs. A transfer passes through a request, a timer, a message, an
 // effect and two answers. The handlers count every stage and deduplicate nothing, so that a lost or
-// repeated message stays visible in the accounts.
+// repeated message stays visible in the accounts. The service and the Redis port of kv run beside
+// it.
 #include <understudy/app.hpp>
+
+#include "apps/kv/commands/commands.hpp"
+#include "apps/kv/frontend/redis_frontend.hpp"
 
 #include <chrono>
 #include <fstream>
@@ -56,5 +60,8 @@ struct account : us::entity<Account> {
 int main(int argc, char** argv) {
   understudy::service bank{"bank"};
   bank.add<soak::account>("account").add<soak::printer>("printer");
-  return understudy::main(argc, argv, understudy::app{.name = "soak_bank", .services = {bank}});
+  return understudy::main(argc, argv,
+                          understudy::app{.name = "soak_bank",
+                                          .services = {bank, kv::make_service()},
+                                          .frontends = {kv::redis_frontend()}});
 }

@@ -3,13 +3,19 @@
 import os
 import pathlib
 import shutil
+import socket
 import subprocess
 import tempfile
 
-from cluster import Cluster
+from cluster import PATIENCE_S, Cluster, wait_for
 
 # The logs are small, so that a run of minutes sees snapshots and compactions.
 SETTINGS = """profile = "lan"
+users = "users.toml"
+anonymous = "operate"
+[service.kv]
+partitions = 6
+replicas = 3
 [service.bank]
 partitions = 4
 replicas = 3
@@ -19,12 +25,14 @@ snapshot_bytes = 1048576
 retain_bytes = 131072
 [moves]
 rebuild_after_seconds = 10
+bytes_per_second = 67108864
 """
 
 
 class Machines(Cluster):
     def __init__(self, program, nodes, joiners=""):
-        super().__init__(program, SETTINGS, nodes, tls=True, joiners=set(joiners))
+        super().__init__(program, SETTINGS, nodes, redis=True, tls=True, joiners=set(joiners))
+        self.command("users", "add", "admin", "--role", "operate", "--file", "users.toml")
         self.command("certs", "init")
         for node in nodes:
             self.command("certs", "node", node)
@@ -40,8 +48,25 @@ class Machines(Cluster):
             self._discard_disk(node)
         super().__exit__(error, *details)
 
+    def attempt(self, *arguments):
+        """Runs a command once, and returns its CompletedProcess. The command may time out, but must be valid."""
+        ran = subprocess.run([self.program, *arguments, "--config", self.config.name], cwd=self.directory, stdout=subprocess.PIPE,
+                             text=True, timeout=5 * PATIENCE_S)
+        assert ran.returncode in (0, 1), f"{arguments} exited with {ran.returncode}"
+        return ran
+
     def command(self, *arguments):
-        return self.run(*arguments, "--config", self.config.name, check=True)
+        """Repeats a command until it succeeds, and returns its output."""
+        return wait_for(f"{arguments} to succeed", lambda: (ran := self.attempt(*arguments)).returncode == 0 and ran, interval_s=1).stdout
+
+    def connect(self, port):
+        return self._tls_context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE_S), server_hostname="127.0.0.1")
+
+    def redis(self, node, *commands):
+        """Sends a pipeline of inline commands whose replies have one line each, and returns these lines."""
+        with self.connect(self.redis_ports[node]) as connection, connection.makefile() as replies:
+            connection.sendall("".join(each + "\r\n" for each in commands).encode())
+            return [replies.readline().strip() for _ in commands]
 
     def join(self, node):
         """Starts `node` with an empty disk and a join token. A removed node may have had the same name."""

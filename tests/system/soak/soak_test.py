@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
-"""Runs a bank of entities on real processes under TLS, through one fault after another. Needs root.
+"""Runs a bank of entities and kv on real processes under TLS, through faults and saturation. Needs root.
 
-Each round applies a fault under load, waits for /readyz and a healthy verdict, audits the bank, and measures the nodes. The seed
-determines the faults and the transfers, but not their timing. Node a suffers every fault that leaves its process running, and
-no other fault, because a restart would hide a leak.
+Each round has two phases. The calm phase applies a fault under light load. The saturated phase floods the Redis and HTTP ports,
+while an operator moves leaderships and runs another command. After each phase, the test checks the progress and audits the bank.
+
+The seed determines the faults, commands and transfers, but not their timing. Node a suffers every fault that leaves its process
+running, and no other fault, because a restart would hide a leak.
 """
 
 import argparse
 import os
 import pathlib
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -19,6 +22,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from bank import Bank
 from cluster import PATIENCE_S
+from flood import flood
 from machines import Machines
 
 # The growth that is no leak: a constant, and an amount per transfer for the cached reply of its Idempotency-Key.
@@ -48,8 +52,28 @@ def wait_until_repaired(cluster):
         wait_for_verdict(cluster, node, "healthy")
 
 
+def check_progress(cluster):
+    """Checks that every partition answers through every node, and that all background work ends. Call without load."""
+    writes = [f"SET probe-{number} x" for number in range(64)]  # Enough keys to reach every partition.
+
+    def expect(what, observe, is_right):
+        seen = [None]
+        try:
+            cluster.wait_until(what, lambda: seen.append(observe()) or is_right(seen[-1]), interval_s=0.5)
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}: {seen[-1]}") from None
+
+    for node in cluster.processes:
+        expect(f"every partition of kv to answer through {node}", lambda: set(cluster.redis(node, *writes)), lambda seen: seen == {"+OK"})
+        expect(f"every partition of the bank to report no pending work through {node}", lambda: cluster.request(node, "GET", "/api/v1/pending"),
+               lambda seen: seen[0] == 200 and not seen[1]["types"] and "incomplete" not in seen[1])
+    expect("the end of the moves", lambda: cluster.request("a", "GET", "/api/v1/nodes"),
+           lambda seen: seen[0] == 200 and seen[1]["controller"] and not seen[1]["moves"])
+    wait_until_repaired(cluster)
+
+
 class Soak:
-    """The faults. Each starts with a healthy cluster of four nodes, and removes its own cause before it returns."""
+    """The faults and commands. Each starts with a healthy cluster of four nodes, and leaves four nodes without a fault."""
 
     def __init__(self, cluster, seed):
         self.cluster, self.bank, self.draw, self.started = cluster, Bank(cluster, seed), random.Random(seed), time.monotonic()
@@ -148,17 +172,73 @@ class Soak:
     FAULTS = (kill_one, kill_majority, pause, isolate_one, split_in_half, cut_link, fill_one, fill_majority, join_and_remove,
               restore_backup)
 
+    def move_leaders(self):
+        """A transfer may fail, for example because the node has no replica of the partition."""
+        for _ in range(8):
+            service, partitions = self.draw.choice((("kv", 6), ("kv", 6), ("bank", 4)))
+            self.cluster.attempt("lead", "--service", service, "--node", *self.pick(), "--partition", str(self.draw.randrange(partitions)))
+
+    def drain(self):
+        [node] = self.pick()
+        self.cluster.command("nodes", "drain", node)
+        self.cluster.command("nodes", "undrain", node)
+
+    def replace_node(self):
+        [old], [new] = self.pick(but="a"), set(self.cluster.ports) - set(self.cluster.processes)
+        self.cluster.join(new)
+        wait_until_ready(self.cluster)
+        self.cluster.command("nodes", "remove", old)
+        self.cluster.processes.pop(old).wait(PATIENCE_S)
+
+    def apply_settings(self):
+        config, line = self.cluster.config, f"bytes_per_second = {self.draw.randrange(16 << 20, 64 << 20)}"
+        config.write_text(re.sub(r"bytes_per_second = \d+", line, config.read_text()))
+        self.cluster.command("settings", "apply")
+        self.cluster.wait_until("the new setting", lambda: line in self.cluster.command("settings", "show"), interval_s=1)
+
+    def change_users(self):
+        """Adds and removes a user. A command that has failed may have taken effect, and is then invalid the second time."""
+        cluster = self.cluster
+
+        def run(*words):
+            return cluster.run("users", *words, "--config", cluster.config.name).split()
+
+        def logs_in(node):
+            return cluster.redis(node, f"AUTH ann {secret}") == ["+OK"]
+
+        secret = cluster.wait_until("a new user", lambda: run("add", "ann", "--role", "write") or run("remove", "ann") and None)[-1]
+        cluster.wait_until("every node to accept the user", lambda: all(map(logs_in, cluster.processes)), interval_s=0.5)
+        cluster.wait_until("the removal", lambda: run("remove", "ann") or not logs_in("a"), interval_s=0.5)
+        cluster.wait_until("every node to refuse the user", lambda: not any(map(logs_in, cluster.processes)), interval_s=0.5)
+
+    def take_backup(self):
+        self.cluster.command("backup", "--to", "backup")
+        self.cluster.command("restore", "--verify-only", "--from", "backup")
+
+    COMMANDS = (drain, replace_node, apply_settings, change_users, take_backup)
+
+    def run_phase(self, action):
+        with self.bank.load():
+            self.bank.wait_until_completed(further=1)
+            self.report(action.__name__)
+            if action in self.FAULTS:
+                action(self)
+                wait_until_repaired(self.cluster)
+            else:
+                with flood(self.cluster, self.draw, self.report):
+                    self.move_leaders()
+                    action(self)
+        check_progress(self.cluster)
+        self.bank.audit()
+
     def run(self, seconds):
-        """Applies the faults in random order for `seconds`, and every fault at least once."""
-        faults = []
+        """Applies the faults and commands in random order for `seconds`, and each of them at least once."""
+        faults, commands = [], []
         while self.seconds() < seconds or len(self.samples) < len(self.FAULTS):
             faults = faults or self.draw.sample(self.FAULTS, len(self.FAULTS))
-            with self.bank.load():
-                self.bank.wait_until_completed(further=1)
-                self.report(faults[-1].__name__)
-                faults.pop()(self)
-                wait_until_repaired(self.cluster)
-            self.bank.audit()
+            commands = commands or self.draw.sample(self.COMMANDS, len(self.COMMANDS))
+            self.run_phase(commands.pop())
+            self.run_phase(faults.pop())
             usage = {node: self.cluster.usage(node) for node in self.cluster.processes}
             self.samples.append((self.seconds(), sum(self.bank.counts().values()), usage))
 

@@ -22,14 +22,16 @@ PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidch
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 
 FUZZ_SECONDS ?= 600
+SWARM_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps build run install package check-deploy $(PROGRAMS) test soak docs sanitize fuzz mutants bench format tidy clean
+.PHONY: help deps configured build run install package check-deploy $(PROGRAMS) test soak swarm docs sanitize fuzz mutants bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
 	@echo "make test      build everything and run all tests"
 	@echo "make soak      like make test, but with ten times the seeds in long sweeps, and with all variants of slow tests"
+	@echo "make swarm     simulate random clusters, work, faults and commands for SWARM_SECONDS=$(SWARM_SECONDS), or replay SEED=n"
 	@echo "make docs      build the API reference into $(BUILD)/reference"
 	@echo "make NAME      build one program: $(PROGRAMS)"
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX)"
@@ -54,9 +56,11 @@ configure = mkdir -p $(BUILD) && { cmake -S . -B $(BUILD) -G Ninja -DCMAKE_BUILD
   -DUNDERSTUDY_TESTS=$(1) -DUNDERSTUDY_WERROR=$(2) -DUNDERSTUDY_BENCHMARKS=OFF \
   >$(BUILD)/configure.log 2>&1 || { cat $(BUILD)/configure.log; exit 1; }; }
 
-build: deps
+configured: deps
 	@grep -qs UNDERSTUDY_TESTS:BOOL=ON $(BUILD)/CMakeCache.txt && \
 	  grep -qs UNDERSTUDY_WERROR:BOOL=$(WERROR) $(BUILD)/CMakeCache.txt || { $(call configure,ON,$(WERROR)); }
+
+build: configured
 	@[ -e $(BUILD)/bin/lab ] || echo "building everything: about 15 minutes on two cores the first time"
 	@cmake --build $(BUILD) -j $(JOBS)
 
@@ -95,6 +99,15 @@ test: build
 # tests/support/soak.hpp explains the variable.
 soak: build
 	@UNDERSTUDY_SOAK=1 $(run_tests)
+
+# docs/internals/testing.md explains the sweep. Each core runs seeds of its own. With SEED, runs only that seed.
+swarm: configured
+	@cmake --build $(BUILD) -j $(JOBS) --target swarm_test
+ifdef SEED
+	@UNDERSTUDY_SEED=$(SEED) UNDERSTUDY_ONLY=$(ONLY) $(BUILD)/tests/swarm_test --gtest_brief=1
+else
+	@seq $(JOBS) | UNDERSTUDY_SWARM_SECONDS=$(SWARM_SECONDS) xargs -P $(JOBS) -I{} $(BUILD)/tests/swarm_test --gtest_brief=1
+endif
 
 # Fails if a public name has no docstring. Does not compile anything.
 docs:

@@ -2,7 +2,7 @@
 # tests real processes, the documentation and the package. bench/ holds the benchmarks, which `make bench` builds.
 include(UnderstudyTest)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
-foreach(folder support messages runtime actors apps system fuzz tidy)
+foreach(folder support messages runtime actors apps system swarm fuzz tidy)
   add_subdirectory(${folder})
 endforeach()
 if(UNDERSTUDY_BENCHMARKS)

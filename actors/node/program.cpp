@@ -149,7 +149,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   for (const auto& actor : application.actors)
     if (!actor.is_singleton())
       spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
-  // A simulated node has no address, certificate or file of its own.
+  // A node that a test has configured without a file has nothing to announce.
   if (node->settings)
     spec.children.push_back(
         {.name = "node announcer",

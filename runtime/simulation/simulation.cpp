@@ -113,6 +113,10 @@ const sim::timeline& simulation::timeline() const {
   return world_->log();
 }
 
+void simulation::log(std::string message) {
+  world_->log_event(std::move(message));
+}
+
 void simulation::fail(const std::string& message) const {
   world_->fail(message);
 }

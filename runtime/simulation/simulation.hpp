@@ -142,6 +142,8 @@ class simulation {
   std::uint64_t seed() const;
   /// Returns the most recent log messages and faults, oldest first.
   const sim::timeline& timeline() const;
+  /// Adds `message` to the timeline, for example to record a step of the test.
+  void log(std::string message);
   /// Aborts the simulation by throwing simulation_failure with `message`, the seed, and the most
   /// recent log messages and faults.
   [[noreturn]] void fail(const std::string& message) const;

@@ -6,6 +6,9 @@
 #include "actors/status/node_status.hpp"
 #include "actors/status/readiness.hpp"
 #include "actors/status/verdict.hpp"
+#include "messages/text.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -20,7 +23,7 @@ namespace understudy {
 /// Returns the status of `node`, or null if the node does not respond.
 inline std::shared_ptr<const node_snapshot> snapshot_of(sim::node& node) {
   const auto admin = node.running() ? node.context()->registry->find(admin_key()) : caf::actor{};
-  if (!admin) return nullptr;
+  if (!admin || node.paused()) return nullptr;
   const auto reply = std::make_shared<std::shared_ptr<const node_snapshot>>();
   node.call([&] { post(admin, node_snapshot_query{[reply](const auto& got) { *reply = got; }}); });
   (void)node.run_until([&] { return *reply != nullptr; }, std::chrono::seconds{1});
@@ -40,10 +43,19 @@ class simulated_console {
   std::string unready_reason(const std::string& node) {
     const auto snapshot = snapshot_of(world_.node(node));
     if (!snapshot) return "the node does not respond";
-    const auto reason = node_unready_reason(*snapshot, services_);
-    return reason.empty() ? metadata_unready_reason(*snapshot, world_.node(node).context()->timing)
-                          : reason;
+    return unready_reason(*world_.node(node).context(), *snapshot);
   }
+  std::string unready_reason(const node_context& node, const node_snapshot& snapshot) const {
+    return understudy::unready_reason(node, snapshot, services_);
+  }
+
+  /// Returns the newest view of the nodes that respond.
+  view_ptr view() {
+    survey();
+    return layout_.view;
+  }
+  /// Returns the view in the last reply to a command() that had one.
+  view_ptr replied_view() const { return *replied_view_; }
 
   std::vector<finding> findings() {
     survey();
@@ -66,12 +78,18 @@ class simulated_console {
   /// Sends a command through a running node. Returns the error, or an empty string.
   std::string command(const std::function<void(message::ClusterCommand::Builder)>& fill) {
     survey();
+    std::erase_if(statuses_, [this](const auto& each) {
+      return !world_.node(each.first).running() || world_.node(each.first).paused();
+    });
     if (statuses_.empty()) return "no node responds";
     auto& node = world_.node(statuses_.rbegin()->first);
     const auto error = std::make_shared<std::optional<std::string>>();
     node.call([&] {
-      send_cluster_command(*node.context(), fill,
-                           [error](auto reply) { *error = reply ? "" : reply.error().text; });
+      send_cluster_command(*node.context(), fill, [error, replied = replied_view_](auto reply) {
+        *error = reply ? "" : reply.error().text;
+        if (reply && reply->hasView())
+          *replied = std::make_shared<const cluster_view>(*decode_view(text_of(reply->getView())));
+      });
     });
     (void)world_.run_until([&] { return error->has_value(); }, std::chrono::seconds{20});
     return error->value_or("no reply");
@@ -113,19 +131,29 @@ class simulated_console {
     view_ptr newest;
     for (const auto& name : names{world_.nodes()}) {
       auto& node = world_.node(name);
-      const auto snapshot = node.paused() ? nullptr : snapshot_of(node);
+      const auto snapshot = snapshot_of(node);
       if (!snapshot) continue;
       auto out = arenas_.emplace_back().initRoot<message::NodeStatus>();
       fill_node_status(out, *node.context(), *snapshot, services_, true);
       statuses_[name] = out;
       if (!newest || snapshot->cluster->version > newest->version) newest = snapshot->cluster;
     }
+    if (newest && newest->settings != layout_.view->settings) adopt_levels(newest->settings.text);
     if (newest) layout_.adopt(newest);
     std::erase_if(statuses_,
                   [this](const auto& each) { return !layout_.view->find(node_id_of(each.first)); });
   }
 
+  /// Follows `settings apply`, as `status` does.
+  void adopt_levels(const std::string& settings) {
+    if (auto parsed = parse_shared_settings(settings))
+      for (const auto& changed : layout_of(*parsed).services)
+        for (auto& each : layout_.services)
+          if (each.name == changed.name) each.needs = changed.needs;
+  }
+
   simulation& world_;
+  std::shared_ptr<view_ptr> replied_view_ = std::make_shared<view_ptr>();
   cluster_layout layout_;
   std::vector<reported_service> services_;
   std::deque<capnp::MallocMessageBuilder> arenas_;

@@ -64,7 +64,8 @@ status read_file_users(cluster_config& config, const std::string& path, bool is_
   return users || !is_required ? status{done{}} : users.error();
 }
 
-/// Returns the settings of `view` with the nodes of the file. `members` are the local nodes.
+}  // namespace
+
 result<cluster_config> merge_with_file(const cluster_view& view,
                                        const std::vector<own_settings>& members,
                                        cluster_config listed, const config_schema& schema) {
@@ -83,8 +84,6 @@ result<cluster_config> merge_with_file(const cluster_view& view,
   (void)read_file_users(*merged, listed.users, false);
   return merged;
 }
-
-}  // namespace
 
 config_schema config_language_of(const app& application) {
   config_schema language;

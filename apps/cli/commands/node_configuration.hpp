@@ -25,6 +25,12 @@ result<cluster_config> configure_from_file(const std::string& file, const config
                                            const local_nodes& local, bool asks_peers,
                                            const warning_sink& warn = print_warning);
 
+/// Returns the settings of `view` with the nodes of the file `listed`. `members` are the local
+/// nodes.
+result<cluster_config> merge_with_file(const cluster_view& view,
+                                       const std::vector<own_settings>& members,
+                                       cluster_config listed, const config_schema& schema);
+
 /// Returns the newest view that the member `own` can obtain before its start, with its offline
 /// repair. `stored` is the view in `storage`.
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own);

@@ -22,6 +22,13 @@ bool rejects_former_member(const node_context& acceptor, const node_context& dia
   return true;
 }
 
+/// Returns true if a real link would reject `other`, which is not in the view of `node`, and has no
+/// newer view. Applies only to nodes that have started from a file, because tests add client nodes.
+bool rejects_stranger(const node_context& node, const node_context& other) {
+  return node.settings && !node.has_node(other.id) &&
+         (other.view()->generation() == 0 || other.view()->version <= node.view()->version);
+}
+
 /// Returns true if `acceptor` accepts a link from `dialer`. A real node dials from the configured
 /// address, and a foreign node dials from a different address. On rejection, both nodes record the
 /// reason, as in production.
@@ -33,7 +40,9 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   const auto dialer_cluster = dialer_context->identity->id();
   const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
   if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign())
-    return !rejects_former_member(*acceptor_context, *dialer_context);
+    return !rejects_former_member(*acceptor_context, *dialer_context) &&
+           !rejects_stranger(*acceptor_context, *dialer_context) &&
+           !rejects_stranger(*dialer_context, *acceptor_context);
   const auto reason = rules::check_same_cluster(
       acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
       {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},

@@ -34,22 +34,9 @@ class shrinker {
   }
 
   void remove_faults() {
-    auto chunk_size = std::max<std::size_t>(best_.faults.size() / 2, 1);
-    for (;;) {
-      bool removed = false;
-      for (std::size_t offset = 0; offset < best_.faults.size();) {
-        auto candidate = best_;
-        const auto end = std::min(offset + chunk_size, candidate.faults.size());
-        candidate.faults.erase(candidate.faults.begin() + static_cast<std::ptrdiff_t>(offset),
-                               candidate.faults.begin() + static_cast<std::ptrdiff_t>(end));
-        if (try_candidate(std::move(candidate)))
-          removed = true;  // Keep `offset`, which now points to a chunk that has not been tried.
-        else
-          offset += chunk_size;
-      }
-      if (runs_left_ == 0 || (chunk_size == 1 && !removed)) return;
-      chunk_size = std::max<std::size_t>(chunk_size / 2, 1);
-    }
+    shrink_list(best_.faults, [this](const std::vector<fault>& faults) {
+      return try_candidate({faults, best_.length, best_.generate});
+    });
   }
 
   void shorten_faults() {

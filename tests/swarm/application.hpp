@@ -1,0 +1,106 @@
+#pragma once
+/// The program that the swarm runs. A cluster has some of these parts:
+///
+/// - `kv`, the sample.
+/// - `shop`, with the entities below. Each piece of background work ends by delivering a *mark* to
+///   an inbox, where the workload finds work that was lost or repeated.
+/// - `depot`, which takes the inboxes, so that messages cross services and patterns.
+/// - `echo`, a stateless service, and `desk`, a singleton.
+/// - `counter`, which the second version of the program adds.
+
+#include <understudy/app.hpp>
+#include <understudy/steps.hpp>
+
+#include <map>
+#include <set>
+
+#include "tests/swarm/work.capnp.h"
+
+namespace understudy::swarm {
+
+/// What the handlers have done outside the replicated state. All maps have the job's id as key.
+struct outside_world {
+  std::function<duration()> now;
+  std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
+  std::map<std::uint64_t, std::set<std::string>> effect_ids;
+  /// The singleton's epoch at the start of each of its handlers, by virtual time.
+  std::map<duration, std::uint64_t> fencing_tokens;
+};
+
+enum class mark_kind : std::uint64_t { done, failed, reserved, released, fired_early, count };
+constexpr std::uint64_t mark_of(std::uint64_t id, mark_kind kind) {
+  return id * static_cast<std::uint64_t>(mark_kind::count) + static_cast<std::uint64_t>(kind);
+}
+/// Returns the key of the inbox for the job `id`. A fan-out reaches `fan_out_copies` inboxes.
+std::string inbox_key(std::uint64_t id, int copy = 0);
+inline constexpr int fan_out_copies = 3;
+
+struct tally : entity<Total> {
+  using requests = list<Add, Get>;
+  void on(Add::Reader add, Total::Builder out);
+  void on(Get::Reader get, Total::Builder out) const;
+};
+
+struct inbox : entity<Marks> {
+  using messages = list<Deliver, Ask>;
+  static constexpr bool tolerates_repeats = true;
+  void on(Deliver::Reader deliver);
+  void on(Ask::Reader ask);
+};
+
+/// Sends a message, sets a timer or starts an effect.
+struct courier : entity<Progress> {
+  using requests = list<Start>;
+  using messages = list<answer<Ask>, answer<Charge>, Due>;
+  static constexpr bool tolerates_repeats = true;
+  void on(Start::Reader start);
+  void on(answer<Ask> asked);
+  void on(answer<Charge> charged);
+  void on(Due::Reader due);
+
+ private:
+  void deliver(std::uint64_t id, mark_kind kind);
+};
+
+/// Replies late, or fans out over a table.
+struct board : entity<Progress> {
+  using tables = list<table<Total, "followers">>;
+  using requests = list<Await, Publish>;
+  using messages = list<answer<Ask>>;
+  void on(Await::Reader await, responder<Total> client);
+  void on(answer<Ask> asked);
+  void on(Publish::Reader publish);
+};
+
+struct saga : steps<saga, Progress> {
+  using requests = list<Await>;
+  using messages = list<Due>;
+  static auto plan() {
+    return std::array{step{"reserve", &saga::reserve, &saga::release},
+                      step{"linger", &saga::linger}, step{"charge", &saga::charge}};
+  }
+  void on(Await::Reader await, responder<Total> client);
+  void on(Due::Reader) {}
+  void reserve() { deliver(mark_kind::reserved); }
+  void release() { deliver(mark_kind::released); }
+  void linger();
+  void charge();
+  void finished(const ending& end);
+
+ private:
+  void deliver(mark_kind kind);
+};
+
+struct desk : actor {
+  using requests = list<Once>;
+  explicit desk(outside_world* outside) : outside_(outside) {}
+  void on(Once::Reader once, Total::Builder out);
+
+ private:
+  outside_world* outside_;
+};
+
+/// Returns the program with the services and singletons of `config`.
+app make_application(const cluster_config& config, outside_world& outside);
+
+}  // namespace understudy::swarm

@@ -1,0 +1,184 @@
+#include "tests/swarm/audit.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+tally_promises promises_of(deployment& cluster, const std::string& service) {
+  const auto pattern = cluster.config().find_service(service)->replication;
+  return {.pattern = pattern,
+          .keeps_commits = cluster.keeps_commits(service),
+          .keeps_async_writes =
+              pattern != replication_pattern::leader_follower && !cluster.damage.has_lost_disk,
+          .has_fresh_reads = !cluster.ever(service, [&](const service_config& each) {
+            return each.read_lease && each.clock_drift_ppm < cluster.damage.drift_ppm;
+          })};
+}
+
+template <class Reply>
+call_result<Reply> must_succeed(deployment& cluster, const call_result<Reply>& call) {
+  if (!call.wait().done())
+    cluster.world().fail("progress: a final read fails: " + call.error_message());
+  return call;
+}
+
+std::int64_t read_tally(deployment& cluster, const std::string& service, const std::string& key) {
+  auto& client = cluster.client(one_of(cluster.world().random(), cluster.reachable()));
+  return service == "kv"
+             ? number_in(must_succeed(cluster, call_kv(client, {"GET", key})).reply())
+             : number_in(must_succeed(cluster, client.call<Get>(ref<tally>{key})).reply());
+}
+
+/// Reads each inbox once.
+class inbox_reader {
+ public:
+  explicit inbox_reader(deployment& cluster) : cluster_(cluster) {}
+
+  std::size_t count(std::uint64_t id, mark_kind kind, int copy = 0) {
+    const auto [found, is_new] = marks_.try_emplace(inbox_key(id, copy));
+    if (is_new) {
+      const auto read = must_succeed(
+          cluster_, cluster_.client(cluster_.reachable().front()).read(ref<inbox>{found->first}));
+      for (const auto mark : read.reply().getMarks()) found->second.insert(mark);
+    }
+    return found->second.count(mark_of(id, kind));
+  }
+
+ private:
+  deployment& cluster_;
+  std::map<std::string, std::multiset<std::uint64_t>> marks_;
+};
+
+/// Returns the promise that the background work of `job` has broken, or null.
+const char* check_background(std::uint64_t id, const recorded_job& job, deployment& cluster,
+                             inbox_reader& inboxes) {
+  const auto sender = promises_of(cluster, "shop");
+  const auto receiver =
+      cluster.config().find_service("depot") ? promises_of(cluster, "depot") : sender;
+  const auto has_leader = [](const auto& each) {
+    return each.pattern == replication_pattern::leader_follower;
+  };
+  const auto endings = inboxes.count(id, job.fails ? mark_kind::failed : mark_kind::done);
+  const auto effects = cluster.outside.effect_ids[id].size();
+  if (inboxes.count(id, mark_kind::fired_early) > 0) return "a timer has fired early";
+  if (job.outcome == outcome_kind::rejected && endings + effects > 0)
+    return "a rejected request has started work";
+  if (!sender.keeps_commits || !receiver.keeps_commits) return nullptr;
+  if (inboxes.count(id, job.fails ? mark_kind::done : mark_kind::failed) > 0)
+    return "work has the wrong ending";
+  const bool is_durable = job.outcome == outcome_kind::done &&
+                          (job.acknowledge != acknowledgement::async || sender.keeps_async_writes);
+  if (endings == 0 && (is_durable || (effects > 0 && has_leader(sender))))
+    return "accepted work is lost";
+  if (!has_leader(sender) || !has_leader(receiver)) return nullptr;
+  if (endings > 1) return "work has ended twice";
+  if (effects > 1) return "an effect has run under two ids";
+  for (int copy = 1; job.kind == "fan_outs" && copy < fan_out_copies; ++copy)
+    if (inboxes.count(id, mark_kind::done, copy) != endings)
+      return "a fan-out has not reached each row once";
+  if (job.kind == "steps" && (inboxes.count(id, mark_kind::reserved) != endings ||
+                              inboxes.count(id, mark_kind::released) != (job.fails ? endings : 0)))
+    return "a step or its undo has not run once";
+  return nullptr;
+}
+
+const char* check_unreplicated(int executions, outcome_kind outcome) {
+  if (executions > 1) return "a call was executed twice";
+  if (executions == 1 && outcome == outcome_kind::rejected) return "a rejected call was executed";
+  return executions == 0 && outcome == outcome_kind::done ? "a call is done without an execution"
+                                                          : nullptr;
+}
+
+}  // namespace
+
+std::string audit_tallies(const client_record& record, deployment& origin, deployment& holder,
+                          duration time) {
+  for (const auto& [name, history] : record.tallies) {
+    auto promised = promises_of(origin, name.first);
+    promised.keeps_async_writes &= &origin == &holder;
+    auto violation = history.check(promised);
+    if (violation.empty())
+      violation = history.check_final(read_tally(holder, name.first, name.second), time, promised);
+    if (!violation.empty())
+      return fmt::format(
+          "{}: {}\n  key {} of {}/{}", traits_of(promised.pattern).name, violation, name.second,
+          name.first,
+          partition_of(name.second, origin.config().find_service(name.first)->partitions));
+  }
+  return {};
+}
+
+std::string audit_registers(const client_record& record, deployment& cluster) {
+  if (record.registers.empty()) return {};
+  const auto promised = promises_of(cluster, "kv");
+  if (promised.pattern != replication_pattern::leader_follower || !promised.keeps_commits ||
+      !promised.has_fresh_reads)
+    return {};
+  // A slow handler runs ahead of the simulation, so the clients have not recorded in time order.
+  std::multimap<std::int64_t, const checkers::operation*> events;
+  for (const auto& each : record.registers) events.emplace(each.time_ns, &each);
+  for (const auto& each : record.registers) events.emplace(each.completed_ns, &each);
+  checkers::history history;
+  std::map<std::int64_t, checkers::history::index> invoked;
+  for (const auto& [time, op] : events)
+    if (invoked.contains(op->process))
+      history.complete(invoked[op->process], {op->outcome, op->output, 0, time});
+    else
+      invoked[op->process] = history.invoke(*op);
+  const auto checked = checkers::check_linearizable(history, checkers::object_model::key_value);
+  return checked.verdict == checkers::verdict::linearizable
+             ? ""
+             : "kv is not linearizable\n" + checked.explanation;
+}
+
+std::string audit_jobs(const client_record& record, deployment& cluster) {
+  inbox_reader inboxes{cluster};
+  for (const auto& [id, job] : record.jobs)
+    if (const auto* violation =
+            job.kind == "stateless" || job.kind == "singleton"
+                ? check_unreplicated(cluster.outside.executions[id], job.outcome)
+                : check_background(id, job, cluster, inboxes))
+      return fmt::format("{}: {}\n  {}", job.kind, violation, job.story);
+  return {};
+}
+
+std::string audit_watches(const client_record& record, deployment& cluster) {
+  for (const auto& watch : record.watches) {
+    const auto promised = promises_of(cluster, "shop");
+    const auto newest = read_tally(cluster, "shop", watch.key);
+    const auto story = fmt::format("\n  {} at {}: {:x}; newest {:x}", watch.key, watch.node,
+                                   fmt::join(watch.values, " "), newest);
+    auto values = watch.values;
+    values.push_back(newest);
+    if (promised.pattern == replication_pattern::leader_follower && promised.keeps_commits &&
+        std::ranges::adjacent_find(
+            values, [](auto before, auto after) { return (before & ~after) != 0; }) != values.end())
+      return "a watch has gone back, or has shown an uncommitted state" + story;
+    if (std::ranges::count(cluster.reachable(), watch.node) > 0 &&
+        cluster.world().node(watch.node).start_count() == watch.start_count &&
+        (watch.values.empty() || watch.values.back() != newest))
+      return "a watch has not reached the newest state" + story;
+  }
+  return {};
+}
+
+std::string audit_leases(deployment& cluster) {
+  const auto is_safe = [&](const auto& settings) {
+    return settings.uses_lease &&
+           static_cast<double>(settings.drift_ppm) >= cluster.damage.drift_ppm &&
+           !cluster.damage.has_lost_commits;
+  };
+  const auto& tokens = cluster.outside.fencing_tokens;
+  const auto older =
+      std::ranges::is_sorted_until(tokens, {}, [](const auto& each) { return each.second; });
+  if (older != tokens.end() && is_safe(*cluster.config().find_singleton("desk")))
+    return fmt::format("a replaced singleton has run a handler\n  epoch {} at {:.6f}",
+                       older->second, older->first / 1.0s);
+  for (const auto& service : cluster.config().services)
+    if (const auto overlaps = cluster.addresses.overlaps();
+        service.addresses && is_safe(*service.addresses) && !overlaps.empty())
+      return fmt::format("two nodes have held the address\n  {} and {}, for {} us",
+                         overlaps[0].first, overlaps[0].second, overlaps[0].length / 1us);
+  return {};
+}
+
+}  // namespace understudy::swarm

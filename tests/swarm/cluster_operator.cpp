@@ -1,0 +1,403 @@
+#include "tests/swarm/cluster_operator.hpp"
+
+#include "actors/backup/backup_agent.hpp"
+#include "actors/backup/restore_backup.hpp"
+#include "actors/backup/take_backup.hpp"
+#include "runtime/cluster/node_contact.hpp"
+#include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/shared_settings.hpp"
+
+#include "messages/leader_follower.capnp.h"
+
+namespace understudy::swarm {
+namespace {
+
+constexpr std::size_t machines_max = 9;
+
+std::string secret_of(const std::string& user) {
+  return user + std::string(40, '.');
+}
+
+}  // namespace
+
+const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::table() {
+  using self = cluster_operator;
+  static const std::map<std::string, void (self::*)()> rows{{"lead", &self::lead},
+                                                            {"join", &self::join},
+                                                            {"drain", &self::drain},
+                                                            {"remove", &self::remove},
+                                                            {"replace", &self::replace},
+                                                            {"pause", &self::pause_moves},
+                                                            {"settings", &self::apply_settings},
+                                                            {"users", &self::change_users},
+                                                            {"backup", &self::back_up},
+                                                            {"recover", &self::recover},
+                                                            {"change_file", &self::change_file},
+                                                            {"grow_file", &self::grow_file},
+                                                            {"upgrade", &self::upgrade}};
+  return rows;
+}
+
+names cluster_operator::commands() {
+  names found;
+  for (const auto& each : table()) found.push_back(each.first);
+  return found;
+}
+
+void cluster_operator::run(const planned_command& command) {
+  if (!continue_recovery().empty()) return;
+  random_ = sim::random_stream{command.seed};
+  cluster_.note("operator: " + command.name);
+  (this->*table().at(command.name))();
+}
+
+// -- Leaders and nodes
+
+void cluster_operator::lead() {
+  for (auto count = random_.between(1, 12); count > 0; --count) {
+    const auto service = one_of(random_, cluster_.config().services);
+    const auto key = replica_key(
+        service.name,
+        {static_cast<std::uint32_t>(random_.next() % service.partitions), service.partitions});
+    const auto target = node_id_of(any_member());
+    if (service.replication != replication_pattern::leader_follower) continue;
+    for (const auto& name : cluster_.reachable()) {
+      const auto node = cluster_.world().node(name).context();
+      const auto request = make_frame<message::TransferRequest>(
+          {0, {node->id, {}}, key, {}}, [&](auto out) { out.setNode(target.value); });
+      cluster_.world().node(name).call([&] { (void)node->send(node->id, request); });
+    }
+    cluster_.world().run_for(
+        random_.between(0s, 2 * cluster_.config().timing.election_timeout_min));
+  }
+}
+
+void cluster_operator::join() {
+  if (cluster_.machines.size() >= machines_max) return;
+  const auto name = new_name();
+  machine added{.file = cluster_.machines.at(any_member()).file,
+                .is_witness = random_.bernoulli(0.15),
+                .is_lost = true};
+  added.file.add_node(name);
+  choices draw{random_.next()};
+  draw_node(added.file, draw, name);
+  if (!added.file.parse()) return;
+  cluster_.add_machine(name, std::move(added));
+  joining_[name] = random_.next();
+  continue_joins();
+}
+
+void cluster_operator::replace() {
+  const auto name = any_member();
+  if (!cluster_.try_lose_disk(name)) return;
+  cluster_.machines.at(name).is_lost = true;
+  cluster_.machines.at(name).is_witness = cluster_.view()->find(node_id_of(name))->is_witness;
+  cluster_.world().node(name).crash();
+  cluster_.world().run_for(random_.between(0s, 4 * cluster_.config().timing.heartbeat_timeout));
+  joining_[name] = random_.next();
+  continue_joins();
+}
+
+std::string cluster_operator::continue_joins() {
+  std::string remaining;
+  for (const auto& each : std::map{joining_}) {
+    const auto& name = each.first;
+    auto& host = cluster_.machines.at(name);
+    auto own = *host.file.parse()->find_node(name);
+    own.is_witness = host.is_witness;
+    const auto error = send("join " + name, [&](auto command) {
+      auto request = command.initJoin();
+      write_node(configured_peer(own), own.priority, request.initNode());
+      request.setReplaces(cluster_.view()->find(node_id_of(name)) != nullptr);
+      request.setAttemptId(each.second);
+    });
+    if (!error.empty()) {
+      if (cluster_.view()->find(node_id_of(name))) remaining = "a join fails: " + error;
+      continue;
+    }
+    joining_.erase(name);
+    host.joined = cluster_.console().replied_view();
+    host.is_lost = false;
+    cluster_.world().node(name).restart_empty();
+  }
+  return remaining;
+}
+
+void cluster_operator::drain() {
+  const auto name = any_member();
+  if (cluster_.view()->find(node_id_of(name))->membership == node_membership::active)
+    send("drain " + name, [&](auto command) { command.setDrain(name); });
+  else
+    send("undrain " + name, [&](auto command) { command.setUndrain(name); });
+}
+
+void cluster_operator::remove() {
+  const auto name = any_member();
+  send("remove " + name, [&](auto command) { command.setRemove(name); });
+}
+
+void cluster_operator::pause_moves() {
+  if (cluster_.view()->are_moves_paused)
+    send("resume", [](auto command) { command.setResumeMoves(); });
+  else if (random_.bernoulli(0.5))
+    send("cancel", [](auto command) { command.setCancelMoves(); });
+  else
+    send("pause", [](auto command) { command.setPauseMoves(); });
+}
+
+/// Destroys some machines. One node stays that has records and may lead.
+void cluster_operator::recover() {
+  const auto survivor = any_member();
+  const auto node = cluster_.world().node(survivor).context();
+  if (!node || node->view()->is_provisional || !cluster_.damage.recovering.empty() ||
+      !joining_.empty())
+    return;
+  const auto own = *cluster_.view()->find(node->id);
+  if (own.is_witness || own.membership != node_membership::active ||
+      cluster_.machines.at(survivor).file.parse()->find_node(survivor)->priority == 0)
+    return;
+  for (const auto& name : cluster_.members()) {
+    if (name == survivor || random_.bernoulli(0.3)) continue;
+    lost_.push_back(name);
+    cluster_.machines.at(name).is_lost = cluster_.damage.has_lost_disk = true;
+    cluster_.damage.recovering[name] = lasting;
+    cluster_.world().node(name).crash();
+  }
+  cluster_.world().run_for(2 * cluster_.config().timing.heartbeat_timeout);
+  continue_recovery();
+}
+
+std::string cluster_operator::continue_recovery() {
+  if (lost_.empty()) return {};
+  const auto view = cluster_.console().view();
+  std::erase_if(lost_, [&](const auto& name) {
+    return !view->find(node_id_of(name)) && std::ranges::count(cluster_.members(), name) == 0;
+  });
+  auto listed = lost_;
+  std::erase_if(listed, [&](const auto& name) { return !view->find(node_id_of(name)); });
+  if (lost_.empty()) return {};
+  const bool had_lost_commits = std::exchange(cluster_.damage.has_lost_commits, true);
+  auto output = cluster_.console().start_recovery(listed);
+  cluster_.note("operator: recover: " + output);
+  if (output != "no group lacks a majority") return "recover: " + output;
+  cluster_.damage.has_lost_commits = had_lost_commits;
+  for (const auto& name : std::exchange(lost_, {})) {
+    cluster_.machines.at(name).is_witness =
+        view->find(node_id_of(name)) && view->find(node_id_of(name))->is_witness;
+    joining_[name] = random_.next();
+  }
+  return continue_joins();
+}
+
+// -- Settings, users and files
+
+void cluster_operator::apply_settings() {
+  auto file = cluster_.machines.at(any_member()).file;
+  choices draw{random_.next()};
+  draw_settings(file, draw, 0.3);
+  const auto before = cluster_.view()->settings;
+  const versioned_text next{file.parse()->shared_settings, before.version};
+  names changes;
+  for (const auto& each : compare_settings(before.text, next.text))
+    changes.push_back(each.describe());
+  send(fmt::format("settings apply {}", fmt::join(changes, ", ")),
+       [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
+  for (const auto& name : random_.bernoulli(0.5) ? cluster_.members() : names{}) {
+    restart(name);
+    await_readiness(name);
+  }
+}
+
+void cluster_operator::change_users() {
+  const auto before = cluster_.view()->users;
+  auto users = *user_table::parse(before.text, "the users");
+  const auto name = one_of<std::string>(random_, {"ann", "bob"});
+  const bool adds = !users.users().contains(name);
+  users.remove(name);
+  if (adds)
+    (void)users.add(
+        {.name = name, .role = user_role::write, .secret_hashes = {hash_secret(secret_of(name))}});
+  users_.erase(name);
+  const auto fill = [&](auto command) {
+    write_text({users.to_toml(), before.version}, command.initUpdateShared().initUsers());
+  };
+  if (send((adds ? "users add " : "users remove ") + name, fill).empty()) users_[name] = adds;
+}
+
+std::string cluster_operator::find_outdated_node() {
+  for (const auto& name : cluster_.reachable()) {
+    const auto node = cluster_.world().node(name).context();
+    const auto current = node->settings->current();
+    if (current->settings != cluster_.view()->settings || current->users != cluster_.view()->users)
+      return name + " does not follow the cluster's settings and users";
+    const auto table = node->current_users();
+    for (const auto& [user, exists] : users_)
+      if ((table && table->log_in(user, secret_of(user))) != exists &&
+          !cluster_.damage.has_lost_commits)
+        return name + " lacks the last change of the user " + user;
+    const auto own = *cluster_.machines.at(name).file.parse()->find_node(name);
+    if (cluster_.view()->find(node->id)->weight != own.weight)
+      return name + " has not announced its weight";
+  }
+  return {};
+}
+
+void cluster_operator::change_file() {
+  const auto name = any_member();
+  auto& file = cluster_.machines.at(name).file;
+  choices draw{random_.next()};
+  draw_node(file, draw, name);
+  cluster_.note(fmt::format("operator: the table of {} is {}", name, file.nodes.at(name)));
+  restart(name);
+}
+
+/// Adds nodes to the files of all nodes, as a user does who has not read about `--join`.
+void cluster_operator::grow_file() {
+  const auto old_nodes = cluster_.members();
+  auto grown = cluster_.machines.at(old_nodes.front()).file;
+  names added;
+  for (auto count = random_.between(1, 2); count > 0 && cluster_.machines.size() < machines_max;
+       --count) {
+    grown.add_node(new_name());
+    if (!grown.parse()) return;
+    added.push_back(new_name());
+    cluster_.add_machine(added.back(), {.file = grown, .is_lost = true});
+  }
+  for (const auto& name : old_nodes) {
+    auto file = cluster_.machines.at(name).file;
+    for (const auto& each : added) file.add_node(each);
+    if (file.parse()) cluster_.machines.at(name).file = file;
+    cluster_.world().node(name).kill();
+  }
+  for (const auto& name : added) cluster_.machines.at(name) = {grown};
+  for (const auto& list : {old_nodes, added})
+    for (const auto& name : list) cluster_.world().node(name).start();
+}
+
+/// Switches the nodes to the other version of the program, and may stop halfway.
+void cluster_operator::upgrade() {
+  const bool is_second =
+      !cluster_.machines.at(any_member()).file.shared.contains("service.counter");
+  for (const auto& name : cluster_.members()) {
+    set_version(cluster_.machines.at(name).file, is_second);
+    cluster_.note(fmt::format("operator: {} gets version {}", name, is_second ? 2 : 1));
+    restart(name);
+    await_readiness(name);
+    if (random_.bernoulli(0.1)) return;
+  }
+}
+
+// -- Backups
+
+backup::transport cluster_operator::backup_transport() {
+  auto& world = cluster_.world();
+  const auto call = [this, &world](const std::string& at, std::string request,
+                                   bool) -> result<std::string> {
+    world.run_for(3ms);
+    auto& node = world.node(at);
+    const auto reply = std::make_shared<std::optional<std::string>>();
+    if (std::ranges::count(cluster_.reachable(), at) > 0) {
+      const auto process = node.context();
+      node.call([&] {
+        post(process->registry->find(backup::agent_key()),
+             backup::backup_call{request, [reply](std::string body) { *reply = body; }});
+      });
+      (void)world.run_until([&] { return *reply || node.context() != process; }, 15s);
+    }
+    if (*reply) return **reply;
+    return failure{errc::unreachable, "no response"};
+  };
+  return {cluster_.members(), call,
+          [&world](std::chrono::milliseconds delay) { world.run_for(delay); }};
+}
+
+void cluster_operator::back_up() {
+  stored_backup taken{cluster_.world().now(), {}};
+  const auto report = backup::take_backup(backup_transport(), {.backup_id = random_.next()},
+                                          [&](std::string_view bytes) -> status {
+                                            taken.bytes += bytes;
+                                            return done{};
+                                          });
+  cluster_.note("operator: backup: " + (report ? "done" : report.error().text));
+  if (!report) return;
+  taken.has_second_version = (*report).content.partitions.contains("counter");
+  backup_ = std::move(taken);
+}
+
+std::string cluster_operator::restore(const stored_backup& from) {
+  const backup::byte_source source{
+      "the backup", from.bytes.size(),
+      [&](std::uint64_t offset, std::size_t count) { return from.bytes.substr(offset, count); }};
+  const auto report =
+      backup::restore_backup(backup_transport(), source,
+                             {1, make_application(cluster_.config(), cluster_.outside).services});
+  return report ? "" : report.error().text;
+}
+
+// -- The end of a run
+
+/// Stops the nodes that grow_file() has started, and that the cluster has not taken in.
+void cluster_operator::remove_misconfigured_nodes() {
+  for (auto& [name, host] : cluster_.machines)
+    if (!host.is_lost && !host.joined && !cluster_.view()->is_provisional &&
+        !cluster_.view()->find(node_id_of(name))) {
+      host.is_lost = true;
+      cluster_.world().node(name).kill();
+    }
+}
+
+std::string cluster_operator::finish() {
+  remove_misconfigured_nodes();
+  const bool is_second =
+      cluster_.machines.at(cluster_.members().front()).file.shared.contains("service.counter");
+  for (auto& [name, host] : cluster_.machines) {
+    const auto node = cluster_.world().node(name).context();
+    if (host.file.shared.contains("service.counter") == is_second &&
+        (!node || node->settings->current()->restart_keys.empty()))
+      continue;
+    set_version(host.file, is_second);
+    restart(name);
+  }
+  auto remaining = continue_recovery();
+  if (remaining.empty() && cluster_.may_need_recovery() &&
+      cluster_.console().status().find("command recover") != std::string::npos) {
+    cluster_.damage.has_lost_commits = true;
+    cluster_.note("operator: recover: " + cluster_.console().start_recovery({}));
+  }
+  remaining += continue_joins();
+  const auto view = cluster_.view();
+  if (view->are_moves_paused)
+    remaining += send("resume", [](auto command) { command.setResumeMoves(); });
+  return remaining;
+}
+
+// -- Helpers
+
+std::string cluster_operator::any_member() {
+  return one_of(random_, cluster_.members());
+}
+
+std::string cluster_operator::new_name() const {
+  return {static_cast<char>('a' + cluster_.machines.size())};
+}
+
+std::string cluster_operator::send(const std::string& description, const command_writer& fill) {
+  auto error = cluster_.console().command(fill);
+  cluster_.note("operator: " + description + ": " + (error.empty() ? "done" : error));
+  return error;
+}
+
+void cluster_operator::restart(const std::string& name) {
+  auto& node = cluster_.world().node(name);
+  if (!node.stop()) node.kill();
+  node.start();
+}
+
+/// Waits for /readyz, but not for long.
+void cluster_operator::await_readiness(const std::string& name) {
+  cluster_.await([&] { return cluster_.console().unready_reason(name); },
+                 6 * cluster_.config().timing.election_timeout_min);
+}
+
+}  // namespace understudy::swarm

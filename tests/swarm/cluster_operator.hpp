@@ -1,0 +1,73 @@
+#pragma once
+/// An operator who runs the documented procedures at the worst moments. The cluster may refuse a
+/// command, or not answer. Each function advances the time while it waits.
+
+#include "actors/backup/agent_client.hpp"
+#include "tests/swarm/deployment.hpp"
+
+namespace understudy::swarm {
+
+struct stored_backup {
+  duration started_at;
+  std::string bytes;
+  bool has_second_version = false;
+};
+
+class cluster_operator {
+ public:
+  static names commands();
+
+  explicit cluster_operator(deployment& cluster) : cluster_(cluster) {}
+
+  void run(const planned_command& command);
+  /// Repeats the procedures that faults have interrupted, and undoes pauses and drains. Returns
+  /// what remains to be done, or an empty string.
+  std::string finish();
+  /// Describes a node that lacks an acknowledged change of the users or the settings, or returns an
+  /// empty string.
+  std::string find_outdated_node();
+
+  const std::optional<stored_backup>& last_backup() const { return backup_; }
+  /// Returns the error, or an empty string.
+  std::string restore(const stored_backup& from);
+
+ private:
+  using command_writer = std::function<void(message::ClusterCommand::Builder)>;
+  static const std::map<std::string, void (cluster_operator::*)()>& table();
+
+  void lead();
+  void join();
+  void drain();
+  void remove();
+  void replace();
+  void pause_moves();
+  void apply_settings();
+  void change_users();
+  void back_up();
+  void recover();
+  void change_file();
+  void grow_file();
+  void upgrade();
+
+  std::string any_member();
+  std::string new_name() const;
+  /// Returns the error, or an empty string.
+  std::string send(const std::string& description, const command_writer& fill);
+  void restart(const std::string& name);
+  void await_readiness(const std::string& name);
+  std::string continue_joins();
+  std::string continue_recovery();
+  void remove_misconfigured_nodes();
+  backup::transport backup_transport();
+
+  deployment& cluster_;
+  sim::random_stream random_{0};
+  /// The machines that wait for the answer to `run --join`, with the id of the attempt.
+  std::map<std::string, std::uint64_t> joining_;
+  names lost_;
+  /// Whether each user must exist. Omits a user whose last change has no certain outcome.
+  std::map<std::string, bool> users_;
+  std::optional<stored_backup> backup_;
+};
+
+}  // namespace understudy::swarm

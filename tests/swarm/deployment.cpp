@@ -1,0 +1,291 @@
+#include "tests/swarm/deployment.hpp"
+
+#include "actors/leader_follower/group.hpp"
+#include "actors/node/program.hpp"
+#include "apps/cli/commands/node_configuration.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/view_codec.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+void tighten(raft::group_limits& limits) {
+  limits.window_bytes = 2048;
+  limits.append_bytes = 1;
+  limits.uncommitted_bytes = 256 << 10;
+  limits.entry_bytes = 256;
+  limits.log.cache_bytes = 4096;
+  limits.snapshot_bytes = 4096;
+  limits.snapshot_chunk_bytes = 1024;
+}
+
+std::string first_users() {
+  user_table users;
+  (void)users.add(
+      {.name = "root", .role = user_role::operate, .secret_hashes = {hash_secret("root")}});
+  return users.to_toml();
+}
+
+own_settings own_settings_of(const std::string& name, const machine& host,
+                             const cluster_config& listed) {
+  own_settings own{.name = name,
+                   .keys = host.file.nodes.at(name),
+                   .is_witness = host.is_witness || listed.find_node(name)->is_witness,
+                   .file = listed.file,
+                   .file_settings = listed.file_settings};
+  for (auto& each : own.keys) std::erase(each.second, '\'');
+  return own;
+}
+
+/// Gives a node that has no actor yet the parts that make_live_node() takes from `config`.
+void apply_config(node_context& node, const cluster_config& config) {
+  cluster_view listed;
+  for (const auto& each : config.nodes) listed.nodes.push_back({node_id_of(each.name), each.name});
+  std::ranges::sort(listed.nodes, {}, &peer::name);
+  node.views = std::make_shared<view_cell>();
+  node.views->publish(std::move(listed));
+  if (auto stored = load_view(*node.ports.disk)) node.views->publish(std::move(*stored));
+  node.timing = config.timing;
+  node.users = std::make_shared<user_directory>(node.ports.clock, node.ports.log, node.metrics);
+  node.settings = std::make_shared<node_settings>(config, repair{}, node.users, node.ports.log);
+  if (node.view()->generation() > 0) node.settings->follow(*node.view());
+}
+
+}  // namespace
+
+deployment::deployment(const scenario& plan)
+    : has_tight_limits_(plan.has_tight_limits),
+      versions_{*plan.file.parse()},
+      // `settings apply` may raise the election timeout from half the profile's to twice that.
+      invariants_(4 * 2 * timing::profile(config().profile)->election_timeout_min),
+      world_({.nodes = {},
+              .seed = plan.seed,
+              .timing = config().timing,
+              .debug_logs = std::getenv("UNDERSTUDY_DEBUG_LOGS") != nullptr},
+             {}),
+      views_(world_, {}),
+      console_(world_, config()) {
+  outside.now = [this] { return world_.now(); };
+  addresses.attach(world_);
+  add_checks();
+  for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
+  for (const auto& name : world_.nodes()) world_.node(name).start();
+  supervise();
+  if (!world_.run_until([this] { return !view()->nodes.empty(); }, 1s))
+    world_.fail("no node starts: " + world_.node("a").exit_message());
+}
+
+void deployment::add_checks() {
+  world_.add_replica_check([this](sim::node& host, const inspectable& replica) {
+    if (damage.has_lost_commits) return std::optional<std::string>{};
+    auto violation = invariants_.check_replica(host.name(), host.start_count(), replica,
+                                               world_.now(), host.paused());
+    if (violation) *violation += " (" + std::string{replica.view().service} + ")";
+    return violation;
+  });
+  world_.add_check("messages", [this] {
+    return messages_.violation() && keeps_commits("shop") && keeps_commits("depot")
+               ? messages_.violation()
+               : std::nullopt;
+  });
+  world_.set_disk_loss_guard([this](const std::string& name) { return try_lose_disk(name); });
+}
+
+// -- Starting a node
+
+sim::node& deployment::add_machine(const std::string& name, machine added) {
+  machines[name] = std::move(added);
+  return world_.add_node(name, std::bind_front(&deployment::boot, this));
+}
+
+caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
+  auto& host = world_.node(node->name);
+  const bool is_foreign = host.context() != node;
+  if (machines.at(node->name).is_lost) throw std::runtime_error{"the machine is lost"};
+  auto listed = *machines.at(node->name).file.parse();
+  if (!listed.users.empty()) listed.file_users = first_users();
+  auto application = make_application(listed, outside);
+  auto started = is_foreign ? listed : configure(*node, listed, node_language_of(application, {}));
+  const auto valid =
+      started ? validate_data_directory(*started, *node->ports.disk) : started.error();
+  if (!valid) throw std::runtime_error{valid.error().text};
+  if (std::ranges::count(versions_, started->shared_settings, &cluster_config::shared_settings) ==
+      0)
+    versions_.push_back(*started);
+  apply_config(*std::const_pointer_cast<node_context>(node), *started);
+  if (is_foreign) {
+    for (auto& each : started->services) each.addresses.reset();
+    return make_program(application, *started)(system, node);
+  }
+  node->settings->start_again = [this, &host, start = host.start_count()] {
+    world_.after({}, [&host, start] {
+      if (!host.running() || host.start_count() != start || host.stopping()) return;
+      host.request_stop();
+      host.start();
+    });
+  };
+  if (listed.find_service("shop"))
+    application.on_commit = [this](const commit_event& event) { messages_.observe(event); };
+  return make_program(
+      application, *started,
+      [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
+      has_tight_limits_ ? tighten : limits_adjuster{})(system, node);
+}
+
+/// Follows configure_from_file() and the command `run --join`, which need sockets.
+result<cluster_config> deployment::configure(const node_context& node, const cluster_config& listed,
+                                             const config_schema& schema) {
+  const auto& host = machines.at(node.name);
+  auto stored = load_view(*node.ports.disk);
+  if (!stored && stored.error().code != errc::not_found) return stored.error();
+  auto known = stored ? std::make_shared<const cluster_view>(*stored) : nullptr;
+  const auto fetched = view_of_a_peer(node);
+  if (!stored && host.joined) {
+    known = view()->find(node.id) && view()->version > host.joined->version ? view() : host.joined;
+    if (const auto written = store_view(*node.ports.disk, *known); !written) return written.error();
+  } else if (fetched && (!stored || (fetched->version > stored->version && fetched->find(node.id) &&
+                                     !is_replaced_in(*fetched, *stored, node.id) &&
+                                     store_view(*node.ports.disk, *fetched)))) {
+    known = fetched;
+  }
+  if (!known) return listed;
+  const auto own = own_settings_of(node.name, host, listed);
+  if (host.joined) return received_config(*known, own, schema);
+  auto merged = merge_with_file(*known, {own}, listed, schema);
+  if (merged) merged->has_stored_settings = static_cast<bool>(stored);
+  return merged;
+}
+
+view_ptr deployment::view_of_a_peer(const node_context& node) {
+  const auto own = world_.node(node.name).index();
+  for (const auto& name : reachable()) {
+    auto& other = world_.node(name);
+    if (other.context()->view()->generation() > 0 && !world_.network().is_cut(own, other.index()) &&
+        !world_.network().is_cut(other.index(), own))
+      return other.context()->view();
+  }
+  return nullptr;
+}
+
+void deployment::supervise() {
+  for (const auto& name : members()) {
+    auto& node = world_.node(name);
+    if (!node.running() && !node.stopping() && !node.exit_message().empty() &&
+        !machines.at(name).is_lost)
+      node.start();
+    if (damage.recovering.contains(name)) check_recovered(node);
+  }
+  world_.after(config().timing.election_timeout_min, [this] { supervise(); });
+}
+
+// -- Damage
+
+void deployment::check_recovered(sim::node& node) {
+  if (!node.running() || node.paused() || world_.now() < damage.recovering.at(node.name())) return;
+  const auto on_snapshot = [this, &node,
+                            until = damage.recovering.at(node.name())](const auto& snapshot) {
+    const auto found = damage.recovering.find(node.name());
+    if (snapshot && node.running() && found != damage.recovering.end() && found->second == until &&
+        console_.unready_reason(*node.context(), *snapshot).empty())
+      damage.recovering.erase(found);
+  };
+  node.call(
+      [&] { post(node.context()->registry->find(admin_key()), node_snapshot_query{on_snapshot}); });
+}
+
+/// Returns true if each majority of each group has the records on a further node that may lead.
+bool deployment::survives_loss_of(const std::string& name) const {
+  const auto current = view();
+  const auto lost = node_id_of(name);
+  const auto survives = [&](const std::vector<node_id>& voters) {
+    const auto without_records = std::ranges::count_if(voters, [&](node_id each) {
+      const auto* known = current->find(each);
+      return each == lost || !known || known->is_witness || machines.at(known->name).is_lost ||
+             (current->priorities.contains(each) && current->priorities.at(each) == 0);
+    });
+    return voters.empty() || 2 * without_records < std::ssize(voters);
+  };
+  for (const auto& [group, placement] : current->placements)
+    for (const auto& row : placement.partitions)
+      if (row.involves(lost) && !(survives(row.replicas) && survives(row.previous))) return false;
+  return !current->is_provisional;
+}
+
+bool deployment::try_lose_disk(const std::string& name, duration length) {
+  if (damage.recovering.size() > damage.recovering.count(name) || !survives_loss_of(name))
+    return false;
+  damage.recovering[name] = std::max(damage.recovering[name], world_.now() + length);
+  note(name + " loses its disk");
+  return damage.has_lost_disk = true;
+}
+
+bool deployment::ever(const std::string& service,
+                      const std::function<bool(const service_config&)>& holds) const {
+  return std::ranges::any_of(versions_, [&](const cluster_config& each) {
+    return each.find_service(service) != nullptr && holds(*each.find_service(service));
+  });
+}
+
+bool deployment::keeps_commits(const std::string& service) const {
+  const bool has_lost_caches = damage.has_lost_disk || damage.faults.contains(fault_kind::crash) ||
+                               damage.faults.contains(fault_kind::fail_syncs);
+  return !damage.has_lost_commits && !ever(service, [&](const service_config& each) {
+    return each.sync_interval > 0ms &&
+           (each.replication == replication_pattern::leader_follower
+                ? world_.coverage().count(coverage_point::majority_lost_power) > 0
+                : has_lost_caches);
+  });
+}
+
+bool deployment::may_need_recovery() const {
+  // A power failure takes the unsynced entries of one replica, and the only other copy was on a
+  // lost disk, or is on a node that never leads.
+  const bool has_single_copies =
+      damage.has_lost_disk || std::ranges::any_of(view()->nodes, &peer::is_witness) ||
+      std::ranges::any_of(view()->priorities, [](const auto& each) { return each.second == 0; });
+  return damage.has_lost_commits ||
+         (has_single_copies && world_.coverage().count(coverage_point::power_lost) > 0);
+}
+
+// -- Access
+
+names deployment::members() const {
+  names found;
+  for (const auto current = view(); const auto& each : current->nodes) found.push_back(each.name);
+  return found;
+}
+
+names deployment::reachable() {
+  auto found = members();
+  std::erase_if(found, [this](const std::string& name) {
+    auto& node = world_.node(name);
+    return !node.running() || node.paused() || node.stopping() ||
+           !node.context()->registry->find(admin_key());
+  });
+  return found;
+}
+
+simulated_client& deployment::client(const std::string& node) {
+  auto& found = clients_[node];
+  if (found) return *found;
+  const auto first = make_application(config(), outside).services.front();
+  found = std::make_unique<simulated_client>(
+      world_.node(node), first.name(), 0,
+      make_partitioning(first, config().find_service(first.name())->partitions));
+  return *found;
+}
+
+std::string deployment::await(const std::function<std::string()>& problem, duration limit) {
+  for (const auto start = world_.now();;) {
+    if (auto text = problem(); text.empty() || world_.now() - start >= limit) return text;
+    world_.run_for(
+        std::max<duration>(config().timing.election_timeout_min, (world_.now() - start) / 8));
+  }
+}
+
+void deployment::note(const std::string& text) {
+  world_.log(text);
+}
+
+}  // namespace understudy::swarm

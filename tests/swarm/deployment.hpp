@@ -1,0 +1,101 @@
+#pragma once
+/// The simulated machines of one cluster, with the invariants that hold after every event.
+///
+/// A node starts as `run` starts it: from its own file, its stored view or the view of a peer, with
+/// users, shared settings and the node announcer. A process that exits is restarted, as by systemd.
+
+#include <understudy/simulated_cluster.hpp>
+
+#include "actors/testkit/elastic_operator.hpp"
+#include "actors/testkit/message_checker.hpp"
+#include "runtime/simulation/ports/sim_vip_manager.hpp"
+#include "tests/support/simulated_console.hpp"
+#include "tests/swarm/application.hpp"
+#include "tests/swarm/scenario.hpp"
+
+namespace understudy::swarm {
+
+struct machine {
+  /// The tables of this file also select the version of the program.
+  cluster_file file;
+  /// The view with which the node has joined, or null if it runs without `--join`.
+  view_ptr joined = {};
+  bool is_witness = false;
+  bool is_lost = false;  ///< True if the machine never starts again.
+};
+
+/// The events so far after which the documentation promises less.
+struct damage {
+  std::set<fault_kind> faults;
+  double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
+  bool has_lost_disk = false;
+  /// True after a forced recovery, or the rollback of a disk image that no peer may have noticed.
+  bool has_lost_commits = false;
+  /// The nodes that have lost their disk, and have not been ready since. The value is the time
+  /// until which the disk may lose more.
+  std::map<std::string, duration> recovering;
+};
+
+class deployment {
+ public:
+  /// Starts all nodes of the plan's file.
+  explicit deployment(const scenario& plan);
+
+  simulation& world() { return world_; }
+  simulated_console& console() { return console_; }
+  /// Returns the first configuration.
+  const cluster_config& config() const { return versions_.front(); }
+  /// Returns the newest view of any node.
+  view_ptr view() const { return views_.view(); }
+  /// Returns the nodes of view().
+  names members() const;
+  /// Returns the members that accept connections.
+  names reachable();
+  simulated_client& client(const std::string& node);
+
+  /// Adds a machine without starting it.
+  sim::node& add_machine(const std::string& name, machine added);
+  /// Returns true if the documented procedure for resetting a node allows `name` to lose its disk
+  /// now, and records the loss, which may continue for `length`.
+  bool try_lose_disk(const std::string& name, duration length = {});
+  /// Returns true if `holds` is true for the settings of `service` at any start of any node.
+  bool ever(const std::string& service,
+            const std::function<bool(const service_config&)>& holds) const;
+  /// Returns true if `service` must still have every write that a majority has acknowledged.
+  bool keeps_commits(const std::string& service) const;
+  /// Returns true if the damage so far is documented to need `recover`.
+  bool may_need_recovery() const;
+
+  /// Runs until `problem` returns an empty string, for at most `limit`. Returns its last result.
+  std::string await(const std::function<std::string()>& problem, duration limit);
+  /// Describes a move that has not ended, or returns an empty string.
+  std::string describe_pending_moves() { return views_.describe_pending_work(); }
+  /// Adds a line to the timeline.
+  void note(const std::string& text);
+
+  std::map<std::string, machine> machines;
+  swarm::damage damage;
+  outside_world outside;
+  vip_tracker addresses;
+
+ private:
+  caf::actor boot(caf::actor_system& system, const node_ptr& node);
+  result<cluster_config> configure(const node_context& node, const cluster_config& listed,
+                                   const config_schema& schema);
+  view_ptr view_of_a_peer(const node_context& node);
+  bool survives_loss_of(const std::string& name) const;
+  void add_checks();
+  void supervise();
+  void check_recovered(sim::node& node);
+
+  bool has_tight_limits_;
+  std::deque<cluster_config> versions_;
+  cluster_invariants invariants_;
+  message_checker messages_;
+  simulation world_;
+  elastic_operator views_;
+  simulated_console console_;
+  std::map<std::string, std::unique_ptr<simulated_client>> clients_;
+};
+
+}  // namespace understudy::swarm

@@ -1,0 +1,21 @@
+#pragma once
+/// The one list of findings that are known and not fixed yet. Each entry names the open issue that
+/// removes it. A limit that the documentation states is no exception, and belongs in its check.
+
+#include "tests/swarm/scenario.hpp"
+
+namespace understudy::swarm {
+
+/// "A node that does not serve gives way, on any network": the verdict and /readyz follow
+/// heartbeats, and so miss a disk or a link that stays slow or lossy. Returns true if `plan` has
+/// such a fault. The signals are then checked only after its end.
+inline bool is_truth_deferred(const scenario& plan) {
+  using enum fault_kind;
+  return std::ranges::any_of(plan.faults, [](const fault& each) {
+    constexpr std::array kinds{slow_disk,  hang_disk,    loss,     corrupt,   delay,
+                               delay_tail, delay_spikes, throttle, hold_large};
+    return each.lasts == lasting && std::ranges::count(kinds, each.kind) > 0;
+  });
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,191 @@
+#include "tests/swarm/probes.hpp"
+
+#include "runtime/entity/entity_host.hpp"
+#include "tests/swarm/workload.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+struct probe_result {
+  std::string node;
+  std::string group;
+  std::string error;  ///< Empty if the request is done.
+
+  /// A rejection for lack of room is a response: reads and deletes still work.
+  bool is_served() const {
+    return error.empty() || error.find("space") != error.npos || error.find("memory") != error.npos;
+  }
+  std::string describe() const { return fmt::format("{} through {}: {}", group, node, error); }
+};
+
+std::string key_in_partition(std::uint32_t index, std::uint32_t count) {
+  for (int i = 0;; ++i)
+    if (auto key = "probe" + std::to_string(i); partition_of(key, count) == index) return key;
+}
+
+std::deque<probe_result> probe_all(deployment& cluster) {
+  const auto results = std::make_shared<std::deque<probe_result>>();
+  const auto pending = std::make_shared<int>(0);
+  for (const auto& node : cluster.reachable()) {
+    auto& client = cluster.client(node);
+    const auto add = [&](const std::string& group, const auto& call) {
+      ++*pending;
+      call.then([results, pending,
+                 &result = results->emplace_back(probe_result{node, group, "no outcome"})](
+                    const auto& ended) {
+        --*pending;
+        result.error = ended.done() ? "" : ended.error_message() + ".";
+      });
+    };
+    for (const auto& service : cluster.config().services)
+      for (std::uint32_t i = 0; i < service.partitions; ++i) {
+        const auto key = key_in_partition(i, service.partitions);
+        const auto group = group_name(service.name, {i, service.partitions});
+        if (service.name == "kv") add(group, call_kv(client, {"INCR", key}));
+        if (service.name == "shop")
+          add(group, client.call<Add>(ref<tally>{key}, [](auto out) { out.setAmount(1); }));
+        if (service.name == "depot")
+          add(group, client.call<Deliver>(ref<inbox>{key}, [&](auto out) {
+            out.setMark(cluster.world().random().next());
+          }));
+        if (service.name == "echo") add(group, client.call<Repeatable, Total>(service_ref{"echo"}));
+      }
+    if (cluster.config().find_singleton("desk")) add("desk", client.call<Once>(ref<desk>{}));
+  }
+  (void)cluster.world().run_until([&] { return *pending == 0; },
+                                  5 * cluster.config().timing.request_timeout);
+  return *results;
+}
+
+const inspectable* replica_on(sim::node& node, const std::string& group) {
+  if (!node.running()) return nullptr;
+  for (const auto* each : node.context()->inspector->replicas())
+    if (each->view().service == group) return each;
+  return nullptr;
+}
+
+std::string find_broken_replica_of(deployment& cluster, const std::string& group,
+                                   const assignment& row, bool compares_records) {
+  std::set<std::uint64_t> digests;
+  for (const auto id : row.replicas) {
+    if (!is_settled_replica(row, id)) continue;
+    const auto name = cluster.view()->find(id)->name;
+    const auto* replica = replica_on(cluster.world().node(name), group);
+    if (replica == nullptr) return name + " runs no replica of " + group;
+    const auto state = replica->view();
+    if (!row.is_moving() && state.entries_digest == 0 &&
+        !std::ranges::is_permutation(state.members.first(state.voters), row.replicas))
+      return fmt::format("the voters of {} on {} differ from the assignment", group, name);
+    if (compares_records && !state.witness) digests.insert(replica->state_digest());
+  }
+  return digests.size() > 1 ? "the replicas of " + group + " hold different records" : "";
+}
+
+std::string find_broken_replica(deployment& cluster, bool compares_records) {
+  const auto view = cluster.view();
+  for (const auto& [name, placement] : view->placements) {
+    if (placement.kind == group_kind::lease || view->is_missing_somewhere(name)) continue;
+    const auto count = static_cast<std::uint32_t>(placement.partitions.size());
+    for (std::uint32_t i = 0; i < count; ++i)
+      if (auto problem = find_broken_replica_of(cluster, group_name(name, {i, count}),
+                                                placement.partitions[i], compares_records);
+          !problem.empty())
+        return problem;
+  }
+  return {};
+}
+
+/// Returns true if the cluster has a virtual address that no node holds.
+bool lacks_address(deployment& cluster) {
+  return std::ranges::any_of(cluster.config().services,
+                             [](const auto& each) { return each.addresses.has_value(); }) &&
+         cluster.addresses.holders().empty();
+}
+
+std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
+  const auto verdict = cluster.console().findings().front();
+  const auto failed =
+      std::ranges::find_if(probes, [](const auto& each) { return !each.error.empty(); });
+  if (verdict.level == health_level::unavailable)
+    return failed == probes.end() && !lacks_address(cluster)
+               ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
+               : "";
+  for (const auto& probe : probes)
+    if (std::ranges::none_of(probes, [&](const auto& each) {
+          return each.group == probe.group && each.is_served();
+        }))
+      return fmt::format("the verdict is {}, but no node serves {}", name_of(verdict.level),
+                         probe.describe());
+  if (verdict.level != health_level::healthy) return {};
+  auto problem = failed != probes.end() ? failed->describe() : find_broken_replica(cluster, false);
+  if (problem.empty()) problem = cluster.console().command([](auto out) { out.setDescribe(); });
+  return problem.empty() ? "" : "the verdict is healthy, but " + problem;
+}
+
+}  // namespace
+
+std::string find_failing_request(deployment& cluster) {
+  for (const auto& name : cluster.members())
+    if (std::ranges::count(cluster.reachable(), name) == 0)
+      return name + " does not run: " + cluster.world().node(name).exit_message();
+  for (const auto& each : probe_all(cluster))
+    if (!each.error.empty()) return each.describe();
+  if (cluster.addresses.holders().size() > 1) return "several nodes hold the virtual address";
+  return lacks_address(cluster) ? "no node holds the virtual address" : "";
+}
+
+std::string find_broken_replica(deployment& cluster) {
+  return find_broken_replica(cluster, true);
+}
+
+std::string find_background_work(deployment& cluster) {
+  std::string found;
+  for (const auto& name : cluster.reachable())
+    for (const auto& each : cluster.world().node(name).context()->entity_host->services()) {
+      const auto total = each.index.status();
+      // After a jump of the clocks, a timer may be due only in many hours.
+      const auto timers = cluster.damage.faults.contains(fault_kind::clock_jump) ? 0 : total.timers;
+      if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
+      if (total.messages + timers > 0 && (found.empty() || !total.blocked.empty()))
+        found = fmt::format("{} on {} holds {} messages and {} timers {}", each.name(), name,
+                            total.messages, timers, total.blocked);
+    }
+  return found;
+}
+
+std::string find_false_signal(deployment& cluster) {
+  const auto probes = probe_all(cluster);
+  if (probes.empty()) return {};
+  if (auto problem = find_false_verdict(cluster, probes); !problem.empty()) return problem;
+  const bool is_flawless =
+      std::ranges::all_of(probes, [](const auto& each) { return each.error.empty(); });
+  for (const auto& name : cluster.reachable()) {
+    const auto reason = cluster.console().unready_reason(name);
+    for (const auto& each : probes)
+      if (reason.empty() && each.node == name && !each.is_served())
+        return "a node is ready, but does not serve " + each.describe();
+    if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
+        find_broken_replica(cluster).empty())
+      return "a node serves and has caught up, but is not ready: " + name + ": " + reason;
+  }
+  return {};
+}
+
+std::string find_leftover(deployment& cluster, duration limit) {
+  std::vector<std::pair<std::string, std::weak_ptr<const backlog_gauge>>> occupied;
+  for (const auto& name : cluster.reachable())
+    for (const auto& each : cluster.world().node(name).context()->inspector->backlogs())
+      occupied.emplace_back(name, each);
+  return cluster.await(
+      [&]() -> std::string {
+        std::erase_if(occupied, [](const auto& each) {
+          return each.second.expired() || each.second.lock()->size() == 0;
+        });
+        if (occupied.empty()) return {};
+        const auto gauge = occupied.front().second.lock();
+        return fmt::format("{}: {} on {}", gauge->name, gauge->size(), occupied.front().first);
+      },
+      limit);
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,101 @@
+#include "tests/swarm/scenario.hpp"
+
+#include "tests/swarm/cluster_operator.hpp"
+#include "tests/swarm/workload.hpp"
+
+#include <fmt/ranges.h>
+
+namespace understudy::swarm {
+namespace {
+
+/// The simulator's generator draws durations for the profile `local`.
+constexpr duration length_with_local_profile = 6s;
+
+void draw_faults(scenario& plan, choices& draw) {
+  auto random = draw.stream("faults");
+  generator_options recipe{
+      .level = one_of<intensity>(random, {intensity::rough, intensity::brutal}),
+      .length = length_with_local_profile,
+      .gap_min = 5ms,
+      .gap_max = one_of<duration>(random, {200ms, 500ms, 1500ms}),
+      .lasts_min = 5ms,
+      .lasts_max = one_of<duration>(random, {300ms, 800ms, 2500ms})};
+  const auto share = one_of<double>(random, {0.1, 0.25, 0.5});
+  // The operator joins, removes and upgrades nodes.
+  for (const auto& each : all_fault_kinds())
+    recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
+                                        !changes_nodes(each.kind) &&
+                                        each.kind != fault_kind::upgrade
+                                    ? std::max(each.weight, 1u)
+                                    : 0;
+  names nodes;
+  for (const auto& each : plan.file.nodes) nodes.push_back(each.first);
+  auto drawn = make_fault_plan(random.next(), nodes, recipe).faults;
+  const auto lasting_count = draw.pick("lasting", 0u, {1, 1, 2}, 0.3);
+  const auto percent = 100 * plan.length / length_with_local_profile;
+  for (std::size_t i = 0; i < drawn.size(); ++i) {
+    drawn[i].at = drawn[i].at * percent / 100;
+    drawn[i].lasts = i + lasting_count >= drawn.size() ? lasting : drawn[i].lasts * percent / 100;
+    if (draw.on(fmt::format("f{}", i), 1)) plan.faults.push_back(drawn[i]);
+  }
+}
+
+void draw_commands(scenario& plan, choices& draw) {
+  auto random = draw.stream("commands");
+  auto kinds = cluster_operator::commands();
+  const auto share = one_of<double>(random, {0.15, 0.5});
+  std::erase_if(kinds, [&](const auto&) { return !random.bernoulli(share); });
+  const auto count = kinds.empty() ? 0 : random.between(1, 8);
+  for (std::uint64_t i = 0; i < count; ++i) {
+    // A new cluster passes through most of its states in its first moments.
+    const auto latest =
+        plan.starts_early ? plan.length / (1 << random.between(0, 10)) : plan.length;
+    const planned_command drawn{random.between(0s, latest), one_of(random, kinds), random.next()};
+    if (draw.on(fmt::format("c{}", i), 1)) plan.commands.push_back(drawn);
+  }
+  std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
+}
+
+}  // namespace
+
+scenario draw_scenario(choices& draw) {
+  scenario plan;
+  plan.seed = draw.seed();
+  plan.file = draw_cluster_file(draw);
+  const auto config = *plan.file.parse();
+  plan.has_tight_limits = draw.on("tight_limits", 0.3);
+  plan.starts_early = draw.on("starts_early", 0.2);
+  for (const auto& each : workload::kinds(config))
+    if (draw.on(each, each.ends_with("tallies") ? 0.85 : 0.5)) plan.work.push_back(each);
+  for (const auto& each : workload::habits())
+    if (draw.on(each)) plan.habits.push_back(each);
+  plan.length = length_with_local_profile * config.timing.election_timeout_min.count() /
+                timing{}.election_timeout_min.count();
+  plan.requests = draw.pick("requests", 300, {0, 20, 800, 800, 2000});
+  plan.load = draw.pick("load", 0.0, {0.1, 0.3, 1.0, 3.0});
+  plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
+  if (draw.on("faults", 0.75)) draw_faults(plan, draw);
+  if (draw.on("commands", 0.65)) draw_commands(plan, draw);
+  return plan;
+}
+
+std::string to_string(const scenario& plan) {
+  std::string text;
+  for (const auto* tables : {&plan.file.shared, &plan.file.nodes}) {
+    for (const auto& [name, keys] : *tables) {
+      text += "[" + name + "] ";
+      for (const auto& [key, value] : keys)
+        if (key != "address" && key != "data" && key != "name") text += key + "=" + value + " ";
+    }
+    text += "\n";
+  }
+  text += fmt::format("{} requests in {} ms, {} at once, load {}: {}; {}\n", plan.requests,
+                      plan.length / 1ms, plan.burst, plan.load, fmt::join(plan.work, ", "),
+                      fmt::join(plan.habits, ", "));
+  for (const auto& each : plan.faults) text += to_string(each) + "\n";
+  for (const auto& each : plan.commands)
+    text += fmt::format("at {:.3f} s: operator {}\n", each.at / 1.0s, each.name);
+  return text;
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,47 @@
+#pragma once
+/// The plan of one run: a cluster, its work and load, the faults, and the operator's commands.
+///
+/// To add a feature to the sweep, add a key to cluster_file.cpp, a row to the table of workload.cpp
+/// or cluster_operator.cpp, or a kind to the simulator's fault_kinds.cpp.
+
+#include "runtime/simulation/faults/fault_plan.hpp"
+#include "tests/swarm/cluster_file.hpp"
+
+namespace understudy::swarm {
+
+/// A fault of this length lasts until the run heals everything.
+inline constexpr duration lasting = std::chrono::hours{24};
+
+struct planned_command {
+  duration at;
+  std::string name;
+  std::uint64_t seed;  ///< Decides the arguments, which depend on the cluster of that moment.
+};
+
+struct scenario {
+  std::uint64_t seed = 0;
+  cluster_file file;
+  /// Shrinks Raft's windows, which have no key, so that a short run fills them.
+  bool has_tight_limits = false;
+  /// True if faults and commands do not wait until the new cluster is healthy.
+  bool starts_early = false;
+
+  names work;    ///< See workload::kinds().
+  names habits;  ///< See workload::habits().
+  /// The time in which load, faults and commands occur together.
+  duration length{};
+  int requests = 0;
+  /// The time that the handlers take, as a multiple of the time that all nodes have.
+  double load = 0;
+  int burst = 1;  ///< The number of requests that arrive at once.
+
+  std::vector<fault> faults;
+  std::vector<planned_command> commands;
+
+  bool has_habit(std::string_view name) const { return std::ranges::count(habits, name) > 0; }
+};
+
+scenario draw_scenario(choices& draw);
+std::string to_string(const scenario& plan);
+
+}  // namespace understudy::swarm

@@ -1,0 +1,136 @@
+#include "tests/swarm/tally_history.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy::swarm {
+namespace {
+
+using namespace std::chrono_literals;
+using read_level = read_policy::kind;
+
+int executions_in(std::int64_t value, int digit) {
+  return static_cast<int>((value >> (2 * digit)) & 3);
+}
+
+/// Returns true if the value `later` has all writes of the value `earlier`.
+bool includes(std::int64_t later, std::int64_t earlier) {
+  const auto present = [](std::int64_t value) { return (value | value >> 1) & 0x5555555555555555; };
+  return (present(earlier) & ~present(later)) == 0;
+}
+
+std::string describe(const tally_operation& op) {
+  std::string digits;
+  for (auto rest = op.value; rest > 0; rest >>= 2) digits += std::to_string(rest & 3);
+  return fmt::format("\n  {} at {} ({}, {}) from {:.6f} to {:.6f}: {}{}",
+                     op.digit ? fmt::format("write {}", *op.digit) : "read", op.node,
+                     name_of(op.acknowledge), to_string(op.reads), op.invoked_at / 1.0s,
+                     op.completed_at / 1.0s, digits, op.error);
+}
+
+bool is_raft(const tally_promises& promised) {
+  return promised.pattern == replication_pattern::leader_follower;
+}
+
+bool is_durable(const tally_operation& op, const tally_promises& promised) {
+  return op.outcome == outcome_kind::done && promised.keeps_commits &&
+         (op.acknowledge != acknowledgement::async || promised.keeps_async_writes);
+}
+
+/// Returns true if `op` has asked a majority, and has seen only what a majority stores.
+bool reads_quorum(const tally_operation& op, const tally_promises& promised) {
+  if (promised.pattern == replication_pattern::leader_leader || !promised.has_fresh_reads)
+    return false;
+  return (op.reads.mode == read_level::linearizable || op.reads.mode == read_level::all) &&
+         (op.acknowledge != acknowledgement::async || (!is_raft(promised) && !op.digit));
+}
+
+/// Returns true if the levels promise that `reader` sees the durable `write`.
+bool must_see(const tally_operation& reader, const tally_operation& write,
+              const tally_promises& promised) {
+  if (reader.follows == &write) return true;
+  if (write.completed_at >= reader.invoked_at || write.acknowledge == acknowledgement::async ||
+      promised.pattern == replication_pattern::leader_leader)
+    return false;
+  // A tenth covers the drift of the clock that measures the staleness.
+  if (reader.reads.mode == read_level::bounded && promised.has_fresh_reads)
+    return reader.invoked_at - write.completed_at > reader.reads.staleness * 11 / 10;
+  return reads_quorum(reader, promised);
+}
+
+/// Returns the rule that `second` breaks in view of `first`, or null. Both are done.
+const char* find_anomaly(const tally_operation& first, const tally_operation& second,
+                         const tally_promises& promised) {
+  if (!is_durable(first, promised)) return nullptr;
+  if (first.digit && executions_in(second.value, *first.digit) == 0 &&
+      must_see(second, first, promised))
+    return "a request has missed an acknowledged write";
+  if (!reads_quorum(first, promised) || !reads_quorum(second, promised) ||
+      includes(second.value, first.value))
+    return nullptr;
+  if (first.completed_at < second.invoked_at) return "a value has gone back";
+  return is_raft(promised) && !includes(first.value, second.value) ? "two values have no order"
+                                                                   : nullptr;
+}
+
+}  // namespace
+
+const tally_operation* tally_history::last_done() const {
+  const tally_operation* found = nullptr;
+  for (const auto& each : operations_)
+    if (each.outcome == outcome_kind::done) found = &each;
+  return found;
+}
+
+bool tally_history::is_retried(const tally_operation& write) const {
+  return write.digit && std::ranges::count(operations_, write.digit, &tally_operation::digit) > 1;
+}
+
+std::string tally_history::check_executions(const tally_operation& reader,
+                                            const tally_promises& promised) const {
+  std::array<int, digits_max + 2> possible{};
+  for (const auto& each : operations_)
+    if (each.digit && each.outcome != outcome_kind::rejected &&
+        each.invoked_at <= reader.completed_at)
+      ++possible.at(static_cast<std::size_t>(*each.digit));
+  for (int digit = 0; const auto attempts : possible) {
+    if (executions_in(reader.value, digit) >
+        (is_raft(promised) ? std::min(attempts, 1) : attempts)) {
+      std::string text =
+          attempts == 0 ? "a rejected write was executed" : "a write was executed twice";
+      for (const auto& each : operations_)
+        if (each.digit == digit) text += describe(each);
+      return text + describe(reader);
+    }
+    ++digit;
+  }
+  return {};
+}
+
+std::string tally_history::check(const tally_promises& promised) const {
+  for (const auto& second : operations_) {
+    if (second.outcome != outcome_kind::done) continue;
+    if (auto violation = check_executions(second, promised); !violation.empty()) return violation;
+    if (is_retried(second)) continue;  // The reply may be that of an earlier attempt.
+    for (const auto& first : operations_)
+      if (const auto* rule = find_anomaly(first, second, promised))
+        return rule + describe(first) + describe(second);
+  }
+  return {};
+}
+
+std::string tally_history::check_final(std::int64_t value, duration time,
+                                       const tally_promises& promised) const {
+  const tally_operation last{.node = "the end", .digit = {}, .invoked_at = time, .value = value};
+  for (const auto& each : operations_) {
+    if (!is_durable(each, promised) || each.completed_at >= time) continue;
+    if (each.digit && executions_in(value, *each.digit) == 0)
+      return "an acknowledged write is lost" + describe(each) + describe(last);
+    if ((is_raft(promised) || reads_quorum(each, promised)) && !includes(value, each.value))
+      return "a write that was read is lost" + describe(each) + describe(last);
+  }
+  return check_executions(last, promised);
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,240 @@
+#include "tests/swarm/trial.hpp"
+
+#include "tests/swarm/audit.hpp"
+#include "tests/swarm/cluster_operator.hpp"
+#include "tests/swarm/exceptions.hpp"
+#include "tests/swarm/probes.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+/// Returns how long a cluster may take for anything after its faults have ended. The fixed part
+/// covers the longest backoffs, of one minute.
+duration patience_of(const deployment& cluster) {
+  return 90s + 100 * cluster.config().timing.election_timeout_min;
+}
+
+void require(const std::string& check, const std::string& violation) {
+  if (!violation.empty()) throw std::runtime_error{check + ": " + violation};
+}
+
+void require_soon(deployment& cluster, const std::string& check,
+                  const std::function<std::string()>& problem, duration limit) {
+  if (const auto text = cluster.await(problem, limit); !text.empty())
+    require(check, text + "\n" + cluster.console().status());
+}
+
+std::string find_unready_node(deployment& cluster) {
+  for (const auto& name : cluster.members())
+    if (const auto reason = cluster.console().unready_reason(name); !reason.empty())
+      return name + " is not ready: " + reason;
+  return {};
+}
+
+/// Waits until the cluster serves and is at rest. `backlog` is the time that its handlers may need.
+void require_progress(deployment& cluster, cluster_operator& admin, const std::string& check,
+                      duration backlog = {}) {
+  require_soon(
+      cluster, check,
+      [&] {
+        auto problem = admin.finish();
+        if (problem.empty()) problem = cluster.describe_pending_moves();
+        if (problem.empty()) problem = find_unready_node(cluster);
+        if (problem.empty()) problem = find_background_work(cluster);
+        if (problem.empty()) problem = find_failing_request(cluster);
+        return problem;
+      },
+      patience_of(cluster) + backlog);
+  require_soon(
+      cluster, check,
+      [&] {
+        return find_background_work(cluster) + find_broken_replica(cluster) +
+               admin.find_outdated_node();
+      },
+      patience_of(cluster));
+}
+
+class trial {
+ public:
+  explicit trial(const scenario& plan)
+      : plan_(plan), cluster_(plan), clients_(cluster_, plan, record_), admin_(cluster_) {}
+
+  void run() {
+    if (!plan_.starts_early) run_calm();
+    run_storm();
+    if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0 && !is_truth_deferred(plan_))
+      check_truth();
+    heal();
+    require_progress(cluster_, admin_, "progress", backlog());
+    check_truth();
+    check_safety();
+    check_leftovers();
+    if (admin_.last_backup()) check_restore(*admin_.last_backup());
+  }
+
+  simulation& world() { return cluster_.world(); }
+  std::string timeline() {
+    return world().timeline().text(SIZE_MAX) +
+           (restored_ ? restored_->world().timeline().text(SIZE_MAX) : "");
+  }
+
+ private:
+  /// Returns the time in which one node runs all handlers twice.
+  duration backlog() const {
+    return std::chrono::duration_cast<duration>(2 * plan_.length * plan_.load *
+                                                plan_.file.nodes.size());
+  }
+
+  void await_outcomes() {
+    if (!world().run_until([this] { return record_.pending == 0; }, patience_of(cluster_)))
+      require("progress", "a request has no outcome");
+  }
+
+  void run_calm() {
+    require_progress(cluster_, admin_, "start");
+    for (int i = 0; i < 12; ++i) {
+      // A retry may run the handler once more, and the two runs together fit the timeout.
+      const duration longest = plan_.has_habit("slow_handlers") && i >= 10
+                                   ? cluster_.config().timing.request_timeout / 3
+                                   : 1ms;
+      clients_.send_one(world().random().between(0s, longest));
+      await_outcomes();
+    }
+    require("outcomes", record_.first_unknown);
+  }
+
+  void run_storm() {
+    cluster_.note("the storm begins");
+    const auto start = world().now();
+    auto end = plan_.length * 5 / 4;  // Includes the last retries.
+    clients_.start_load();
+    for (const auto& each : plan_.faults) {
+      world().after(each.at, [this, each] { inject(each); });
+      if (each.lasts != lasting) end = std::max(end, each.at + each.lasts);
+    }
+    for (const auto& each : plan_.commands) {
+      world().run_for(std::max(start + each.at - world().now(), duration{}));
+      if (world().now() < start + 2 * end) admin_.run(each);
+    }
+    world().run_for(std::max(start + end - world().now(), duration{}));
+    if (plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
+        !plan_.has_habit("slow_handlers")) {
+      await_outcomes();
+      require("outcomes", record_.first_unknown);
+    }
+  }
+
+  /// Returns the node that a fault of the plan hits, which may have joined since.
+  std::string resolve(const std::string& target, sim::random_stream& random) {
+    names leaders;
+    for (const auto& name : cluster_.reachable())
+      for (const auto* replica : world().node(name).replicas())
+        if (replica->view().role == "leader") leaders.push_back(name);
+    if (target == current_leader && !leaders.empty()) return one_of(random, leaders);
+    const auto other = one_of(random, cluster_.members());
+    return target == current_leader || !plan_.file.nodes.contains(other) ? other : target;
+  }
+
+  void inject(fault next) {
+    sim::random_stream random{static_cast<std::uint64_t>(std::exchange(next.at, {}).count())};
+    for (auto& each : next.nodes) each = resolve(each, random);
+    auto& damage = cluster_.damage;
+    // A log that cannot be read counts as lost.
+    if (next.kind == fault_kind::fail_reads || next.kind == fault_kind::flip_bits) {
+      next.nodes.resize(1);
+      if (!cluster_.try_lose_disk(next.nodes[0], next.lasts)) return;
+    }
+    damage.has_lost_commits |= next.kind == fault_kind::disk_rollback;
+    if (next.kind == fault_kind::clock_drift)
+      damage.drift_ppm = std::max(damage.drift_ppm, 2 * std::abs(next.amount));
+    damage.faults.insert(next.kind);
+    world().play({{next}});
+  }
+
+  void heal() {
+    world().heal_all();
+    for (const auto& name : world().nodes()) limit_memory(world().node(name), std::nullopt);
+    await_outcomes();
+  }
+
+  void check_truth() {
+    const auto& timeouts = cluster_.config().timing;
+    cluster_.await([this] { return find_background_work(cluster_); },
+                   std::min(backlog(), patience_of(cluster_)));
+    // A busy node counts as failed only after the stall timeout.
+    const bool is_busy = std::ranges::any_of(world().nodes(), [this](const auto& name) {
+      return world().node(name).paused() && world().node(name).last_busy_heartbeat();
+    });
+    world().run_for(is_busy ? timeouts.stall_timeout : timeouts.heartbeat_timeout);
+    require_soon(
+        cluster_, "truth", [this] { return find_false_signal(cluster_); },
+        10 * timeouts.heartbeat_timeout + 4 * timeouts.request_timeout);
+  }
+
+  void check_safety() {
+    require("safety", audit_tallies(record_, cluster_, cluster_, world().now()));
+    require("safety", audit_registers(record_, cluster_));
+    require("safety", audit_jobs(record_, cluster_));
+    require("safety", audit_leases(cluster_));
+    require_soon(
+        cluster_, "safety", [this] { return audit_watches(record_, cluster_); },
+        2 * cluster_.config().timing.request_timeout);
+    using enum fault_kind;
+    for (const auto kind : {full_disk, fail_writes, fail_syncs, fail_reads, flip_bits,
+                            disk_rollback, restore_backup, fault_kind::clone})
+      if (cluster_.damage.faults.contains(kind)) return;
+    // Otherwise a supervisor would hide a bug by restarting the actor.
+    for (const auto& entry : world().timeline().entries())
+      if (entry.message.starts_with("actor_failed")) require("safety", entry.message);
+  }
+
+  void check_leftovers() {
+    for (const auto& watch : record_.watches)
+      if (auto& node = world().node(watch.node);
+          node.running() && node.start_count() == watch.start_count)
+        node.call([&] { watch.handle.cancel(); });
+    require("leftovers", find_leftover(cluster_, patience_of(cluster_)));
+  }
+
+  void check_restore(const stored_backup& backup) {
+    auto target = plan_;
+    if (backup.has_second_version) set_version(target.file, true);
+    cluster_operator admin{restored_.emplace(target)};
+    require_soon(
+        *restored_, "start", [this] { return find_unready_node(*restored_); },
+        patience_of(cluster_));
+    require("restore", admin.restore(backup));
+    restored_->damage.faults = cluster_.damage.faults;
+    require_progress(*restored_, admin, "restore", backlog());
+    require("restore", audit_tallies(record_, cluster_, *restored_, backup.started_at));
+  }
+
+  const scenario& plan_;
+  client_record record_;
+  deployment cluster_;
+  workload clients_;
+  cluster_operator admin_;
+  std::optional<deployment> restored_;
+};
+
+}  // namespace
+
+trial_result run_trial(const scenario& plan) {
+  std::optional<trial> running;
+  trial_result result;
+  try {
+    running.emplace(plan).run();
+  } catch (const simulation_failure& error) {
+    const std::string text = error.what();  // "seed 1, event 2, 3.0 s: VIOLATION\nTIMELINE"
+    const auto start = text.find(" s: ") + 4;
+    result.finding = "invariant: " + text.substr(start, text.find('\n') - start);
+  } catch (const std::exception& error) {
+    result.finding = error.what();
+  }
+  if (!running) return result;
+  result.coverage = running->world().coverage();
+  if (!result.finding.empty()) result.timeline = running->timeline();
+  return result;
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,26 @@
+#pragma once
+/// Runs one scenario, and applies the same checks to every run. The phases are:
+///
+/// 1. Calm: single requests on a healthy cluster, none of which may end as unknown (*outcomes*).
+/// 2. Storm: load, faults and commands together, under the simulator's invariants (*safety*).
+/// 3. Only the lasting faults remain, and the verdict and /readyz must describe them (*truth*).
+/// 4. All faults end. Every partition must answer, and all work must drain (*progress*).
+/// 5. The final state must match what the clients were told (*safety*).
+/// 6. The nodes must have released everything (*leftovers*).
+/// 7. A backup from the storm must restore into a new cluster.
+
+#include "runtime/coverage.hpp"
+#include "tests/swarm/scenario.hpp"
+
+namespace understudy::swarm {
+
+struct trial_result {
+  /// Empty if the run has passed. The first line names the check and the violation.
+  std::string finding;
+  std::string timeline;
+  coverage_counts coverage;
+};
+
+trial_result run_trial(const scenario& plan);
+
+}  // namespace understudy::swarm

@@ -1,0 +1,41 @@
+@0xd3fc7fb0484ae0e8;
+# The messages and states of the swarm's application (application.hpp).
+
+using Cxx = import "/capnp/c++.capnp";
+using Merge = import "/understudy/merge.capnp";
+$Cxx.namespace("understudy::swarm");
+
+struct Job {
+  # Tells a handler how to behave.
+  id @0 :UInt64;
+  micros @1 :UInt32;  # The time that the handler takes.
+  ending @2 :Ending;
+  padding @3 :Data;
+
+  enum Ending { succeed @0; reject @1; crash @2; }
+}
+
+struct Total { value @0 :Int64 $Merge.counter; }
+struct Add { job @0 :Job; amount @1 :Int64; }
+struct Get { job @0 :Job; }
+
+struct Marks { marks @0 :List(UInt64) $Merge.set; }
+struct Deliver { mark @0 :UInt64; }
+struct Ask { job @0 :Job; }
+struct Charge { job @0 :Job; }
+struct Due { id @0 :UInt64; atMillis @1 :Int64; }
+
+struct Start {
+  job @0 :Job;
+  background @1 :Job;  # For the handlers that follow the first one.
+  way @2 :Way;
+  delayMillis @3 :UInt32;
+
+  enum Way { message @0; timer @1; effect @2; }
+}
+struct Await { start @0 :Start; }
+struct Publish { start @0 :Start; }
+struct Progress { start @0 :Start; request @1 :Text; }
+
+struct Once { job @0 :Job; }
+struct Repeatable { job @0 :Job; }

@@ -1,0 +1,357 @@
+#include "tests/swarm/workload.hpp"
+
+#include "messages/text.hpp"
+
+namespace understudy::swarm {
+namespace {
+
+/// Bounds the large values of a run, so that a move at the lowest rate ends in reasonable time.
+constexpr std::size_t padded_bytes_max = 600'000;
+
+void write_command(kv::Command::Builder command, const names& words) {
+  auto arguments = command.initArguments(static_cast<unsigned>(words.size()));
+  for (unsigned i = 0; i < arguments.size(); ++i) arguments.set(i, data_of(words[i]));
+}
+
+}  // namespace
+
+call_result<kv::Reply> call_kv(simulated_client& client, const names& words,
+                               const submit_options& options) {
+  return client.call<kv::Command, kv::Reply>([&](auto out) { write_command(out, words); }, options);
+}
+
+std::int64_t number_in(kv::Reply::Reader reply) {
+  if (reply.isNil()) return 0;
+  return reply.isInteger() ? reply.getInteger() : std::stoll(std::string{text_of(reply.getBulk())});
+}
+
+struct workload::kind {
+  std::string name;
+  std::string group;  ///< The service or singleton.
+  void (workload::*send)(request);
+  bool needs_leader = false;
+};
+
+struct workload::request {
+  const kind* of;
+  std::uint64_t id;
+  std::string node;
+  duration handler_time;
+  Job::Ending ending = Job::Ending::SUCCEED;
+  submit_options options = {};
+  /// The weakest levels that may be in effect, also if `options` leaves them to the service.
+  acknowledgement acknowledge = acknowledgement::quorum;
+  read_policy reads = {};
+};
+
+const std::vector<workload::kind>& workload::table() {
+  static const std::vector<kind> rows{{"kv_tallies", "kv", &workload::send_tally},
+                                      {"registers", "kv", &workload::send_register},
+                                      {"pipelines", "kv", &workload::send_pipeline},
+                                      {"tallies", "shop", &workload::send_tally},
+                                      {"watches", "shop", &workload::send_watch},
+                                      {"messages", "shop", &workload::send_background},
+                                      {"timers", "shop", &workload::send_background},
+                                      {"effects", "shop", &workload::send_background},
+                                      {"late_replies", "shop", &workload::send_background, true},
+                                      {"fan_outs", "shop", &workload::send_background, true},
+                                      {"steps", "shop", &workload::send_background, true},
+                                      {"stateless", "echo", &workload::send_unreplicated},
+                                      {"idempotent", "echo", &workload::send_unreplicated},
+                                      {"singleton", "desk", &workload::send_unreplicated}};
+  return rows;
+}
+
+names workload::kinds(const cluster_config& config) {
+  names found;
+  for (const auto& each : table())
+    if (const auto* service = config.find_service(each.group);
+        service ? !each.needs_leader || service->replication == replication_pattern::leader_follower
+                : config.find_singleton(each.group) != nullptr)
+      found.push_back(each.name);
+  return found;
+}
+
+names workload::habits() {
+  return {"rejections", "exceptions", "slow_handlers", "retries",
+          "levels",     "sessions",   "large_values",  "hot_key"};
+}
+
+workload::workload(deployment& cluster, const scenario& plan, client_record& record)
+    : cluster_(cluster),
+      plan_(plan),
+      record_(record),
+      random_(choices{plan.seed}.stream("workload")) {}
+
+void workload::start_load() {
+  const duration longest = cluster_.config().timing.request_timeout / 4;
+  const auto total = plan_.length * plan_.load * plan_.file.nodes.size();
+  const auto mean = std::chrono::duration_cast<duration>(total / std::max(plan_.requests, 1));
+  for (int sent = 0; sent < plan_.requests; sent += plan_.burst)
+    cluster_.world().after(random_.between(0s, plan_.length), [=, this] {
+      for (int i = 0; i < std::min(plan_.burst, plan_.requests); ++i)
+        send_one(random_.between(
+            0s, shows("slow_handlers", 0.005) ? longest : std::min(2 * mean, longest)));
+    });
+}
+
+void workload::send_one(duration handler_time) {
+  const auto nodes = cluster_.reachable();
+  if (plan_.work.empty() || nodes.empty()) return;
+  const auto& chosen = *std::ranges::find(table(), one_of(random_, plan_.work), &kind::name);
+  request next{&chosen, ++last_id_, one_of(random_, nodes), handler_time};
+  if (shows("rejections", 0.15)) next.ending = Job::Ending::REJECT;
+  // An exception in a singleton is documented to restart it, and to end as unknown.
+  if (shows("exceptions", 0.1) && chosen.group != "desk") next.ending = Job::Ending::CRASH;
+  (this->*chosen.send)(std::move(next));
+}
+
+// -- The parts of a request
+
+bool workload::shows(std::string_view habit, double probability) {
+  return plan_.has_habit(habit) && random_.bernoulli(probability);
+}
+
+void workload::draw_levels(request& next, const service_config& service, bool is_read) {
+  using level = read_policy::kind;
+  const bool is_leaderless = service.replication == replication_pattern::leaderless;
+  if (shows("levels", 0.6)) {
+    next.options.acknowledge =
+        one_of<acknowledgement>(random_, {acknowledgement::async, acknowledgement::quorum,
+                                          acknowledgement::quorum, acknowledgement::all});
+    const auto mode = one_of<level>(random_, {level::linearizable, level::linearizable,
+                                              level::bounded, level::local, level::all});
+    if (is_leaderless || (is_read && mode != level::all &&
+                          service.replication == replication_pattern::leader_follower))
+      next.options.reads = {
+          mode, mode == level::bounded ? one_of<duration>(random_, {0ms, 20ms, 300ms}) : 0ms};
+  }
+  next.options.read_only = is_read && random_.bernoulli(0.5);
+  // The node that executes the request decides on the default levels, and may restart meanwhile.
+  const bool may_change =
+      std::ranges::count(plan_.commands, "settings", &planned_command::name) > 0;
+  next.acknowledge =
+      next.options.acknowledge.value_or(may_change ? acknowledgement::async : service.acknowledge);
+  next.reads = next.options.reads;
+  if (next.reads.mode == level::configured)
+    next.reads = !is_leaderless ? read_policy{level::linearizable}
+                 : may_change   ? read_policy{level::local}
+                                : service.reads;
+}
+
+std::string workload::padding() {
+  if (!shows("large_values", 0.2) || padded_bytes_ >= padded_bytes_max) return {};
+  const auto size = one_of<std::size_t>(random_, {500, 500, 5000, 5000, 20'000, 80'000});
+  padded_bytes_ += size;
+  return std::string(size, 'x');
+}
+
+void workload::fill_job(Job::Builder job, const request& next, bool may_pad) {
+  job.setId(next.id);
+  job.setMicros(static_cast<std::uint32_t>(next.handler_time / 1us));
+  job.setEnding(next.ending);
+  if (may_pad) job.setPadding(data_of(padding()));
+}
+
+/// Gives the time and the ending to the first handler, or to the background work.
+void workload::fill_start(Start::Builder start, const request& next) {
+  const auto& name = next.of->name;
+  const bool is_deferred = random_.bernoulli(0.5) && name != "timers" && name != "fan_outs";
+  const request plain{next.of, next.id, next.node, {}};
+  fill_job(start.initJob(), is_deferred ? plain : next);
+  fill_job(start.initBackground(), is_deferred ? next : plain, true);
+  start.setWay(name == "timers"    ? Start::Way::TIMER
+               : name == "effects" ? Start::Way::EFFECT
+                                   : Start::Way::MESSAGE);
+  start.setDelayMillis(one_of<std::uint32_t>(random_, {0, 10, 300, 2000}));
+  record_.jobs[next.id].fails = is_deferred && next.ending != Job::Ending::SUCCEED;
+}
+
+std::string workload::tally_key(const std::string& service) {
+  const auto slot = plan_.has_habit("hot_key") ? 0 : random_.between(0, 7);
+  for (int generation = 0;; ++generation)
+    if (auto key = fmt::format("t{}.{}", slot, generation);
+        !record_.tallies[{service, key}].is_full())
+      return key;
+}
+
+template <class Reply, class F>
+void workload::track(const request& sent, const call_result<Reply>& call, F on_outcome) {
+  ++record_.pending;
+  call.then([this, sent, on_outcome](const call_result<Reply>& ended) {
+    --record_.pending;
+    if (ended.outcome() == outcome_kind::unknown && record_.first_unknown.empty())
+      record_.first_unknown = fmt::format(
+          "{}: {}\nthe request went to {}, and its handler takes {} ms and has the ending {}",
+          sent.of->name, ended.error_message(), sent.node, sent.handler_time / 1ms,
+          static_cast<int>(sent.ending));
+    on_outcome(ended);
+  });
+}
+
+template <class Reply>
+void workload::track_job(const request& sent, const call_result<Reply>& call) {
+  auto& job = record_.jobs[sent.id];
+  job.kind = sent.of->name;
+  job.acknowledge = sent.acknowledge;
+  job.story =
+      fmt::format("job {} at {} from {:.6f}", sent.id, sent.node, cluster_.world().now() / 1.0s);
+  track(sent, call, [this, &job](const call_result<Reply>& ended) {
+    job.outcome = ended.accepted() ? outcome_kind::done : *ended.outcome();
+    job.story += fmt::format(" to {:.6f} {}", cluster_.world().now() / 1.0s, ended.error_message());
+  });
+}
+
+// -- The kinds of requests
+
+void workload::send_tally(request next) {
+  const auto key = tally_key(next.of->group);
+  auto& history = record_.tallies[{next.of->group, key}];
+  const bool is_read = random_.bernoulli(0.4);
+  draw_levels(next, *cluster_.config().find_service(next.of->group), is_read);
+  tally_operation started{{},
+                          is_read ? std::nullopt : std::optional{history.next_digit()},
+                          next.acknowledge,
+                          next.reads};
+  if (const auto* earlier = history.last_done();
+      earlier && shows("sessions", 0.4) &&
+      (!earlier->session_token.empty() || !next.options.reads.allows_writes())) {
+    started.follows = earlier;
+    (void)apply_read_token(format_read_token(earlier->index, earlier->session_token),
+                           next.options.reads);
+  }
+  if (!is_read && shows("retries", 0.3)) {
+    next.options.idempotency_key = next.id;
+    const auto patience = random_.between(0s, plan_.length / (1 << random_.between(2, 14)));
+    cluster_.world().after(patience, [=, this]() mutable {
+      const auto nodes = cluster_.reachable();
+      if (nodes.empty()) return;
+      next.node = one_of(random_, nodes);
+      attempt_tally(next, key, started);
+    });
+  }
+  attempt_tally(next, key, started);
+}
+
+void workload::attempt_tally(const request& next, const std::string& key, tally_operation started) {
+  started.node = next.node;
+  started.invoked_at = cluster_.world().now();
+  auto& op = record_.tallies[{next.of->group, key}].add(std::move(started));
+  const auto finish = [this, &op](const auto& ended) {
+    op.completed_at = cluster_.world().now();
+    op.outcome = *ended.outcome();
+    op.error = ended.error_message();
+    if (!ended.done()) return;
+    op.value = number_in(ended.reply());
+    op.index = ended.index();
+    op.session_token = ended.session_token();
+  };
+  auto& client = cluster_.client(next.node);
+  const auto amount = tally_history::amount_of(op.digit.value_or(0));
+  if (next.of->group == "kv")
+    return track(
+        next,
+        call_kv(client, op.digit ? names{"INCRBY", key, std::to_string(amount)} : names{"GET", key},
+                next.options),
+        finish);
+  const auto fill_add = [&](Add::Builder add) {
+    fill_job(add.initJob(), next);
+    add.setAmount(amount);
+  };
+  const auto fill_get = [&](Get::Builder get) { fill_job(get.initJob(), next); };
+  track(next,
+        op.digit ? client.call<Add>(ref<tally>{key}, fill_add, next.options)
+                 : client.call<Get>(ref<tally>{key}, fill_get, next.options),
+        finish);
+}
+
+void workload::send_register(request next) {
+  auto& op = record_.registers.emplace_back();
+  op.process = static_cast<std::int64_t>(next.id);
+  op.key = fmt::format("r{}", record_.registers.size() / 12);
+  op.time_ns = cluster_.world().now().count();
+  names words{one_of<std::string>(random_, {"GET", "GET", "SET", "APPEND", "DEL"}), op.key};
+  op.f = words[0] == "GET" ? "get" : words[0] == "APPEND" ? "append" : "put";
+  if (words[0] == "SET" || words[0] == "APPEND")
+    op.input = words.emplace_back(fmt::format("{},", next.id));
+  track(next, call_kv(cluster_.client(next.node), words, {.acknowledge = acknowledgement::quorum}),
+        [this, &op](const call_result<kv::Reply>& ended) {
+          using checkers::operation_outcome;
+          op.completed_ns = cluster_.world().now().count();
+          op.outcome = ended.done()       ? operation_outcome::done
+                       : ended.rejected() ? operation_outcome::failed
+                                          : operation_outcome::open;
+          if (ended.done() && ended.reply().isBulk())
+            op.output = std::string{text_of(ended.reply().getBulk())};
+        });
+}
+
+/// Sends commands whose results only the convergence of the replicas checks.
+void workload::send_pipeline(request next) {
+  std::vector<simulated_client::request_builder> builders;
+  for (auto count = random_.between(1, 6); count > 0; --count) {
+    const auto key = fmt::format("{{p{}}}", random_.between(0, 5));
+    const auto millis = one_of<std::string>(random_, {"1", "200", "3000"});
+    auto words = one_of<names>(random_, {{"SET", key, "1"},
+                                         {"SET", key, "2", "PX", millis},
+                                         {"SET", key, "3", "NX"},
+                                         {"MSET", key, "4", key + "b", "5"},
+                                         {"INCR", key},
+                                         {"PEXPIRE", key, millis},
+                                         {"PERSIST", key},
+                                         {"DEL", key, key + "b"},
+                                         {"GETDEL", key},
+                                         {"RENAME", key, key + "b"},
+                                         {"GET", key},
+                                         {"DBSIZE"},
+                                         {"SCAN", "0"}});
+    if (words[0] == "SET") words[2] += padding();
+    builders.emplace_back([words](message::Request::Builder out) {
+      out.setType(capnp::typeId<kv::Command>());
+      write_command(out.getBody().initAs<kv::Command>(), words);
+    });
+  }
+  for (const auto& each : cluster_.client(next.node).pipeline<kv::Reply>(builders))
+    track(next, each, [](const auto&) {});
+}
+
+void workload::send_background(request next) {
+  draw_levels(next, *cluster_.config().find_service("shop"), false);
+  auto& client = cluster_.client(next.node);
+  const auto key = std::to_string(plan_.has_habit("hot_key") ? 0 : next.id % 8);
+  const auto fill = [&](auto out) { fill_start(out.initStart(), next); };
+  if (next.of->name == "late_replies")
+    track_job(next, client.call<Await>(ref<board>{key}, fill, next.options));
+  else if (next.of->name == "fan_outs")
+    track_job(next, client.call<Publish>(ref<board>{key}, fill, next.options));
+  else if (next.of->name == "steps")
+    track_job(next, client.call<Await>(ref<saga>{std::to_string(next.id)}, fill, next.options));
+  else
+    track_job(next, client.call<Start>(
+                        ref<courier>{key}, [&](auto out) { fill_start(out, next); }, next.options));
+}
+
+void workload::send_watch(request next) {
+  // A node without a replica polls for each watch, so many watches would dominate the run.
+  if (!random_.bernoulli(
+          1.0 / static_cast<double>(1 + record_.watches.size() * record_.watches.size() * 4)))
+    return send_tally(std::move(next));
+  auto& watch = record_.watches.emplace_back(
+      recorded_watch{next.node, cluster_.world().node(next.node).start_count(), tally_key("shop")});
+  watch.handle = cluster_.client(next.node).watch(
+      ref<tally>{watch.key},
+      [&watch](Total::Reader total) { watch.values.push_back(total.getValue()); });
+}
+
+void workload::send_unreplicated(request next) {
+  auto& client = cluster_.client(next.node);
+  const auto fill = [&](auto out) { fill_job(out.initJob(), next, true); };
+  if (next.of->name == "singleton")
+    track_job(next, client.call<Once>(ref<desk>{}, fill));
+  else if (next.of->name == "stateless")
+    track_job(next, client.call<Once, Total>(service_ref{"echo"}, fill));
+  else
+    track(next, client.call<Repeatable, Total>(service_ref{"echo"}, fill), [](const auto&) {});
+}
+
+}  // namespace understudy::swarm

@@ -1,0 +1,97 @@
+#pragma once
+/// The clients of a run. They send requests through random nodes without waiting for the replies
+/// (an open loop), and record what they were told. audit.hpp checks that record.
+
+#include <understudy/checkers.hpp>
+
+#include "tests/swarm/deployment.hpp"
+#include "tests/swarm/tally_history.hpp"
+
+#include "apps/kv/kv.capnp.h"
+
+namespace understudy::swarm {
+
+/// A request whose work shows in an inbox or in the outside world.
+struct recorded_job {
+  std::string kind;  ///< One of workload::kinds().
+  acknowledgement acknowledge = acknowledgement::quorum;
+  bool fails = false;  ///< True if the background work is meant to fail.
+  outcome_kind outcome = outcome_kind::unknown;
+  std::string story = {};  ///< The node, the time and the error, for a report.
+};
+
+struct recorded_watch {
+  std::string node;
+  std::uint64_t start_count = 0;  ///< A watch ends with its node.
+  std::string key;
+  watch_handle handle = {};
+  std::vector<std::int64_t> values = {};
+};
+
+struct client_record {
+  /// By service and key.
+  std::map<std::pair<std::string, std::string>, tally_history> tallies;
+  std::map<std::uint64_t, recorded_job> jobs;
+  std::deque<recorded_watch> watches;
+  std::deque<checkers::operation> registers;  ///< kv's GET, SET, APPEND and DEL.
+  /// The first outcome *unknown*, or an empty string.
+  std::string first_unknown;
+  std::size_t pending = 0;
+};
+
+/// Sends kv the command `words`.
+call_result<kv::Reply> call_kv(simulated_client& client, const names& words,
+                               const submit_options& options = {});
+/// Returns the number in a reply to GET or INCRBY.
+std::int64_t number_in(kv::Reply::Reader reply);
+inline std::int64_t number_in(Total::Reader reply) {
+  return reply.getValue();
+}
+
+class workload {
+ public:
+  /// Returns the kinds of requests that a cluster with `config` supports.
+  static names kinds(const cluster_config& config);
+  /// Returns the ways in which clients and handlers may deviate from the plain case.
+  static names habits();
+
+  workload(deployment& cluster, const scenario& plan, client_record& record);
+
+  /// Sends one request now, whose handler takes `handler_time`.
+  void send_one(duration handler_time);
+  /// Schedules the requests of the plan, starting now.
+  void start_load();
+
+ private:
+  struct request;
+  struct kind;
+  static const std::vector<kind>& table();
+
+  bool shows(std::string_view habit, double probability);
+  void draw_levels(request& next, const service_config& service, bool is_read);
+  void fill_job(Job::Builder job, const request& next, bool may_pad = false);
+  void fill_start(Start::Builder start, const request& next);
+  std::string padding();
+  std::string tally_key(const std::string& service);
+  template <class Reply, class F>
+  void track(const request& sent, const call_result<Reply>& call, F on_outcome);
+  template <class Reply>
+  void track_job(const request& sent, const call_result<Reply>& call);
+
+  void send_tally(request next);
+  void attempt_tally(const request& next, const std::string& key, tally_operation started);
+  void send_register(request next);
+  void send_pipeline(request next);
+  void send_background(request next);
+  void send_watch(request next);
+  void send_unreplicated(request next);
+
+  deployment& cluster_;
+  const scenario& plan_;
+  client_record& record_;
+  sim::random_stream random_;
+  std::uint64_t last_id_ = 0;
+  std::size_t padded_bytes_ = 0;
+};
+
+}  // namespace understudy::swarm

@@ -238,6 +238,8 @@ void role_supervisor::send_status(const understudy::sender& from) {
         status.setRole(static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
         status.setCaughtUp(true);
+        status.setIncomplete(granter_ && granter_->granters().has_replica(node().id) &&
+                             !granter_->counts());
         const auto active = current_role() == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));
         status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible

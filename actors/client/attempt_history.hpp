@@ -6,9 +6,17 @@
 /// later time. The doubt ends only if the replica on the client's own node replies with a redirect,
 /// which says that the attempt was not executed.
 ///
+/// A rejection ends a request only if no other attempt can still be executed. A Raft leader
+/// remembers its rejections, but the next leader does not know them. A retry to the same leader is
+/// therefore *pinned* to that leader's epoch, and any other leader drops it. Suppose that a handler
+/// on node a is so slow that the client retries, and then rejects the request. The client can
+/// report the rejection, because node a rejects the retry too, and a new leader b would not execute
+/// it.
+///
 /// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
 /// The client then does not send the batch to a third node.
 
+#include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>
@@ -19,6 +27,14 @@ class attempt_history {
  public:
   /// The number of crashed leaders that makes a batch a poison request.
   static constexpr unsigned leader_crashes_max = 2;
+
+  /// Prepares an attempt while the leader has the epoch `current`, which is none without a Raft
+  /// leader. Returns the epoch to which the attempt must be pinned, or none.
+  epoch prepare_send(epoch current) {
+    const bool is_retry = any_in_doubt();
+    sole_epoch_ = !is_retry || sole_epoch_ == current ? current : epoch{};
+    return is_retry ? sole_epoch_ : epoch{};
+  }
 
   /// Records an attempt to send the batch. If the batch did not leave the node (`succeeded` is
   /// false), the attempt is not counted and only restarts the retry interval.
@@ -49,6 +65,10 @@ class attempt_history {
   bool was_sent() const { return sent_ > 0; }
   bool any_in_doubt() const { return sent_ > redirected_; }
   bool several_in_doubt() const { return sent_ > redirected_ + 1; }
+  /// Returns true if all retries in doubt are pinned to `leader_epoch`.
+  bool are_pinned_to(epoch leader_epoch) const {
+    return !sole_epoch_.is_none() && sole_epoch_ == leader_epoch;
+  }
   bool is_poison() const { return leader_crashes_ >= leader_crashes_max; }
 
   /// Returns the time of the next retry, with a linear backoff in steps of `interval`.
@@ -63,6 +83,7 @@ class attempt_history {
   static constexpr unsigned backoff_steps_max = 3;
 
   time_point last_send_;
+  epoch sole_epoch_;  ///< The epoch of all attempts in doubt, or none if they differ.
   unsigned sent_ = 0;
   /// The number of attempts that a replica redirected without executing them. At most `sent_`.
   unsigned redirected_ = 0;

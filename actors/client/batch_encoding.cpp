@@ -93,8 +93,9 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
     for (unsigned i = 0; i < requests.size(); ++i) requests.setWithCaveats(i, pending[i]);
   };
-  return make_frame<message::SubmitBatch>(batch.encoded.head(), build,
-                                          batch.encoded.words().size());
+  auto head = batch.encoded.head();
+  head.epoch = batch.pinned_epoch;
+  return make_frame<message::SubmitBatch>(head, build, batch.encoded.words().size());
 }
 
 }  // namespace understudy

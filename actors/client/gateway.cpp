@@ -39,6 +39,7 @@ class gateway final : public node_actor {
   const char* name() const override { return "gateway"; }
 
   caf::behavior make_behavior() override {
+    inspect_backlog("requests of a gateway", [this] { return handlers_.size(); });
     register_as(gateway_key(options_.service));
     client_ = partitioned_client::make(shared_node(), handle(), key(), options_, partitions_.count,
                                        [this](request_sequence sequence, const outcome& o) {

@@ -50,7 +50,8 @@ class pending_batch {
   bool read_only_by_level = false;
   frame encoded;  ///< The SubmitBatch frame, kept for retries.
   std::size_t requests_in_frame;
-  write_route route;  ///< The route that the frame `encoded` states.
+  write_route route;   ///< The route that the frame `encoded` states.
+  epoch pinned_epoch;  ///< The epoch in the envelope of `encoded`. See attempt_history.
   time_point deadline;
   std::uint64_t withdrawal_count = 0;  ///< node_context::withdrawal_count() at the submission.
   attempt_history attempts;

@@ -86,7 +86,9 @@ service_client::service_client(node_ptr node, caf::actor host, actor_key key, op
       options_(std::move(config)),
       on_outcome_(std::move(on_outcome)),
       session_(channel_),
-      coordinator_(channel_) {}
+      coordinator_(channel_),
+      backlog_(channel_.node().inspect_backlog("requests of a service client",
+                                               [this] { return batches_.request_count(); })) {}
 
 std::vector<typed_handler> service_client::handlers() {
   auto self = shared_from_this();
@@ -106,7 +108,7 @@ std::vector<typed_handler> service_client::handlers() {
         self->release_acknowledged();
       }),
       on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
-        if (from.actor == replica) self->on_leader_changed(notice);
+        if (from.actor == replica) self->on_leader_changed(notice, from.epoch);
       }),
   };
   for (auto& handler : result) handler.is_shared = true;
@@ -163,7 +165,10 @@ errc service_client::transmit(pending_batch& batch) {
   const auto route = choose_route(batch, batch.encoded.size());
   if (coordinator_.routing() && !batch.read_only && route.executor.is_none())
     return errc::unreachable;
-  if (std::exchange(batch.route, route) != route || (batch.needs_session && batch.frame_is_stale()))
+  batch.pinned_epoch = batch.attempts.prepare_send(batch.read_only ? epoch{} : leader_epoch_);
+  if (std::exchange(batch.route, route) != route ||
+      batch.pinned_epoch != batch.encoded.head().epoch ||
+      (batch.needs_session && batch.frame_is_stale()))
     rebuild_frame(batch);
   return coordinator_.send(route, batch.encoded);
 }
@@ -189,7 +194,7 @@ void service_client::watch_leader() {
       channel_.node().id, [](auto) {}, 4);
 }
 
-void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
+void service_client::on_leader_changed(message::LeaderChanged::Reader notice, epoch leader_epoch) {
   no_leader_reason_ = notice.getReason().cStr();
   replica_id leader{{notice.getLeader()}};
   if (notice.hasRouting()) {
@@ -202,6 +207,7 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice) {
     for (auto& batch : batches_)
       if (batch.route.executor.is_none()) batch.attempts.record_leader_crash();
   leader_ = leader;
+  leader_epoch_ = leader.is_none() || notice.hasRouting() ? epoch{} : leader_epoch;
   if (leader.is_none()) return;
   session_.open();
   // Every WatchLeader triggers a notice, even without a change. A batch that is on its way to the
@@ -275,7 +281,7 @@ void service_client::on_reply_frame(const frame& replies, const sender& from) {
     if (auto* batch = batches_.find({sequence});
         batch && batch->session.value == header.getSession())
       batch->attempts.postpone_retry(channel_.now());
-  if (header.getAcksRequired() == 0) return on_replies(header, from.node);
+  if (header.getAcksRequired() == 0) return on_replies(header, from);
   coordinator_.hold(replies, header);
   release_acknowledged();
 }
@@ -286,11 +292,11 @@ void service_client::release_acknowledged() {
          return batches_.find_pending(request) != nullptr;
        })) {
     opened_frame opened{each};
-    on_replies(opened.body<message::ReplyBatch>(), each.head().from.node);
+    on_replies(opened.body<message::ReplyBatch>(), {each.head().from.node, {}, {}});
   }
 }
 
-void service_client::on_replies(message::ReplyBatch::Reader replies, node_id from) {
+void service_client::on_replies(message::ReplyBatch::Reader replies, const sender& from) {
   // A redirect or an expired session concerns a whole batch, so each is handled once, at the end.
   pending_batch* redirected = nullptr;
   pending_batch* expired = nullptr;
@@ -310,7 +316,9 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, node_id fro
           expired = batch;
           final_expiries += reply.getIsFinal() ? 1 : 0;
         } else if (options_.final_rejections || reply.getIsFinal() ||
-                   rejection_is_conclusive(*batch)) {
+                   rejection_is_conclusive(*batch) ||
+                   (batch->attempts.are_pinned_to(from.epoch) &&
+                    !mutant(bug::slow_rejection_lost))) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         }
         break;
@@ -323,7 +331,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, node_id fro
     }
   }
   // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
-  const bool trusted = from == channel_.node().id || mutant(bug::redirect_trusted);
+  const bool trusted = from.node == channel_.node().id || mutant(bug::redirect_trusted);
   if (redirected != nullptr && trusted) redirected->attempts.record_redirect();
   if (redirected != nullptr && redirected->needs_session &&
       mutant(bug::redirect_gets_new_request_id))

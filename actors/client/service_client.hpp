@@ -112,7 +112,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
 
   // Leader and session changes
   void watch_leader();
-  void on_leader_changed(message::LeaderChanged::Reader notice);
+  void on_leader_changed(message::LeaderChanged::Reader notice, epoch leader_epoch);
   void on_routing_changed();
   void on_session_opened(message::SessionOpened::Reader reply);
   void on_session_expired(pending_batch& batch, bool conclusive);
@@ -121,7 +121,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   // Replies and outcomes
   void on_reply_frame(const frame& replies, const sender& from);
   void release_acknowledged();
-  void on_replies(message::ReplyBatch::Reader replies, node_id from);
+  void on_replies(message::ReplyBatch::Reader replies, const sender& from);
   void complete(pending_batch& batch, request_sequence request, const outcome& result);
   void complete_remaining(pending_batch& batch, const outcome& result);
 
@@ -140,10 +140,12 @@ class service_client : public std::enable_shared_from_this<service_client> {
   client_coordinator coordinator_;
   /// The leader, or the leaderless replica for new requests. None while there is no such replica.
   replica_id leader_;
+  epoch leader_epoch_;  ///< None without a Raft leader.
   /// Why the local replica knows no leader. Used in error messages.
   std::string no_leader_reason_;
   std::uint64_t tick_count_ = 0;
   bool tick_scheduled_ = false;
+  backlog_registration backlog_;
 };
 
 }  // namespace understudy

@@ -70,6 +70,8 @@ class controller final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
+    inspect_backlog("commands and reports of the controller",
+                    [this] { return waiting_.size() + reports_.size(); });
     using from_type = const understudy::sender&;
     // Each controller has a key of its own, so that it gets no replies of its predecessor.
     register_as(actor_key_of("controller " + std::to_string(node().ports.random->next())));
@@ -226,7 +228,8 @@ class controller final : public node_actor {
     std::erase_if(reports_, [this](const auto& each) {
       const auto& report = each.second;
       const auto* row = state_->view.find_assignment(report.group, report.partition);
-      return row == nullptr || row->version != report.assignment_version;
+      return row == nullptr || row->version != report.assignment_version ||
+             !row->involves(report.node);
     });
     for (auto& each : std::exchange(applied_, {})) {
       reply(each);

@@ -33,7 +33,13 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
   for (const auto& [name, group] : view.placements) {
     if (view.are_moves_paused || group.kind == group_kind::lease || view.is_dropped(name)) continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
-      if (!group.partitions[i].is_moving()) continue;
+      // A retiring replica may outlast its move. It reports for as long as its node runs.
+      const auto is_hand_over = [&, &group_name = name](const move_report& each) {
+        return each.partition == i && each.group == group_name;
+      };
+      const auto& row = group.partitions[i];
+      if (!row.is_moving() && (row.retiring.empty() || std::ranges::none_of(reports, is_hand_over)))
+        continue;
       const auto& known = previous[{name, i}];
       const auto version = group.partitions[i].version;
       moves_[{name, i}] = known.version == version ? known : watched_move{version, now};

@@ -158,6 +158,19 @@ class recovery_planner {
     plan_.description.push_back(subject + " " + outcome);
   }
 
+  /// Returns true if a majority has survived, but cannot begin without a lost node. The first start
+  /// of a group needs all its nodes, and an empty replica needs half of the others.
+  bool waits_for_lost_node(const assignment& row, const surviving_replicas& replicas) const {
+    const auto& sources = row.previous.empty() ? row.replicas : row.previous;
+    const auto has_begun = [&](node_id node) {
+      if (!survives(node)) return false;
+      const auto found = replicas.find(view_.find(node)->name);
+      return found == replicas.end() || !found->second.getIncomplete();
+    };
+    return !std::ranges::all_of(sources, [this](node_id each) { return survives(each); }) &&
+           2 * std::ranges::count_if(sources, has_begun) < std::ssize(sources);
+  }
+
   /// During a move, both the old and the new replicas need a surviving majority. If d is replacing
   /// a among a, b and c, and a and b are lost, then c and d are a majority of the new replicas, but
   /// d may have no data yet.
@@ -168,7 +181,9 @@ class recovery_planner {
           std::ranges::count_if(nodes, [this](node_id each) { return survives(each); });
       return !nodes.empty() && 2 * count <= std::ssize(nodes);
     };
-    if (!lacks_majority(row.replicas) && !lacks_majority(row.previous)) return;
+    if (!lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
+        !waits_for_lost_node(row, replicas_[{name, index}]))
+      return;
     std::vector<std::string> names;
     for (const auto each : row.involved_nodes())
       if (survives(each)) names.push_back(view_.find(each)->name);

@@ -117,6 +117,11 @@ result<std::string> apply_recovery(cluster_view& view, const recovery_order& ord
     revoke_unannounced_keys(view, *node, context);
     erase_node(view, *node);
   }
+  // The survivors may have been draining toward the lost nodes.
+  if (std::ranges::none_of(view.nodes, [](const peer& each) {
+        return each.membership == node_membership::active && !each.is_witness;
+      }))
+    for (auto& each : view.nodes) each.membership = node_membership::active;
   for (const auto& each : order.groups) {
     const auto* current = view.find_assignment(each.name, each.partition);
     if (current == nullptr || current->version != each.assignment_version)

@@ -83,6 +83,10 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
     if (auto set = set_replication_factor(view, name, group, group.replication_factor); !set)
       return set;
     group.partitions = initial_assignments(view, name, group, count);
+    if (std::ranges::any_of(group.partitions,
+                            [](const auto& each) { return each.replicas.empty(); }))
+      return failure{errc::invalid_config,
+                     "no active node can store \"" + name + "\"; undrain a node, or join one"};
     view.placements[name] = std::move(group);
   }
   return done{};

@@ -161,13 +161,15 @@ class view_agent final : public node_actor {
     if (stored && !accept_schemas(view)) return;
     if (stored) change_view(node(), view);
     if (stored) node().notices->replace(name(), {});
-    if (!stored && view.version > node().view()->version) on_store_failed(stored.error());
+    if (!stored && view.version > node().view()->version) on_store_failed(view, stored.error());
     if (next_to_store_) store(std::exchange(next_to_store_, nullptr));
   }
 
-  void on_store_failed(const failure& error) {
-    received_version_ = 0;  // The next heartbeat of a peer repeats the attempt.
-    next_request_at_ = now() + std::chrono::seconds{1};
+  void on_store_failed(const cluster_view& view, const failure& error) {
+    // No peer may have this view, for example if this node is the only one.
+    after(std::chrono::seconds{1}, [this, failed = std::make_shared<const cluster_view>(view)] {
+      if (failed->version == received_version_) store(failed);
+    });
     node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
     node().notices->replace(
         name(),

@@ -98,6 +98,8 @@ class relay final : public node_actor {
   const char* name() const override { return "relay"; }
 
   caf::behavior make_behavior() override {
+    inspect_backlog("requests of a relay", [this] { return client_.pending_count(); });
+    inspect_backlog("running effects", [this] { return !effects_.is_idle(); });
     register_as(relay_key(owner_.name()));
     for (std::uint32_t i = 0; i < owner_.partitions && !owner_.is_multi_writer; ++i) {
       partition_by_replica_[replica_of(i)] = i;

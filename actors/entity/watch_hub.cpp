@@ -161,6 +161,7 @@ class watch_hub final : public node_actor {
   const char* name() const override { return "watch hub"; }
 
   caf::behavior make_behavior() override {
+    inspect_backlog("watched records", [this] { return records_.size() + turns_.size(); });
     register_as(watch_hub_key());
     watchers_gauge_ =
         node().metrics->make_gauge("understudy_watchers", "Watchers of entities on this node");

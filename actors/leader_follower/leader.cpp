@@ -88,6 +88,9 @@ bool redirects(leader_actor* self, message::SubmitBatch::Reader batch) {
 /// redirects a slice. The leader drops the rest of a batch instead, and the client resends the rest
 /// to the next leader.
 void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
+  // The client may have accepted a rejection by the leader of that epoch (attempt_history.hpp).
+  if (!from.epoch.is_none() && from.epoch != self->epoch() && !mutant(bug::pinned_retry_executed))
+    return;
   opened_frame opened{encoded};
   if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
     whole_batch slice{batch, from};
@@ -286,6 +289,8 @@ void leader_state::check_invariants(const replica_store& store) const {
 caf::behavior leader(leader_actor* self) {
   init_leader_state(self);
   auto& s = self->state;
+  self->inspect_backlog("entries and replies of a leader",
+                        [self] { return self->is_ending() || !self->state.pipeline.is_idle(); });
   self->attach_log([self, &s] {
     s.pipeline.flush();
     // Witnesses and priority-0 nodes receive entries only after the entries are durable.

@@ -44,6 +44,7 @@ class leader final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
+    inspect_backlog("writes that await a quorum", [this] { return !write_quorum_.empty(); });
     register_as(replica_key(group_.service.name(), group_.partition));
     core_.emplace(
         *this, group_,

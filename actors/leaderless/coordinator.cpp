@@ -64,6 +64,8 @@ class coordinator final : public node_actor {
 
  protected:
   caf::behavior make_behavior() override {
+    inspect_backlog("requests that await a quorum",
+                    [this] { return !waiting_.empty() || !write_quorum_.empty(); });
     using from_type = const understudy::sender&;
     register_as(replica_key(group_.service.name(), group_.partition));
     router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
@@ -377,6 +379,7 @@ multi_writer::proxy_settings proxy_settings_of(const settings& options,
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
                              multi_writer::group replica_group, settings options) {
   replica_group.serving_role = message::Role::REPLICA;
+  replica_group.recovers_from_rollbacks = true;
   return system.spawn<coordinator>(node, std::move(replica_group), std::move(options));
 }
 

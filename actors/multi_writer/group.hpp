@@ -69,6 +69,9 @@ struct group {
   bool existing = false;         ///< If true, the partition never starts without data.
   std::string directory;         ///< The directory of the log, on the node's disk.
   commit_hook on_commit = {};
+  /// True if a replica that has lost entries catches up before it counts again. Otherwise its peers
+  /// must not distrust it, because nothing would end their distrust.
+  bool recovers_from_rollbacks = false;
 
   std::string losses_directory() const { return parent_of(directory) + "/losses"; }
   std::string snapshot_directory() const { return parent_of(directory) + "/snapshots"; }

@@ -437,6 +437,7 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   }
   if (!open_) return;
   fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  status.setIncomplete(!open_->data->log().is_initialized());
   if (role() != replica_role::replica || is_switching_in()) {
     status.setRole(role() == replica_role::retiring ? message::Role::RETIRING
                                                     : message::Role::JOINING);

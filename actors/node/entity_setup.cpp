@@ -52,7 +52,8 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         entity.name +
         " can be handled more than once: use replication = \"leader-follower\", or declare `static "
         "constexpr bool tolerates_repeats = true;` in the class " +
-        detail::class_name(entity.class_id)};
+        detail::class_name(entity.class_id) +
+        "; a class that uses neither needs a state struct that no other class has"};
 }
 
 /// Returns the hash by which the watch hub knows the changed record, or nullopt if no watch reads

@@ -126,9 +126,9 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
     const auto settings = settings_of(config, service.name());
     const bool is_stateless = settings.replication == replication_pattern::none;
     if (is_stateless) spec.children.push_back(router_child(node, service));
-    spec.children.push_back(gateway_child(node, service.name(),
-                                          is_stateless ? router_key(service.name()) : actor_key{},
-                                          false, make_partitioning(service, settings.partitions)));
+    spec.children.push_back(gateway_child(
+        node, service.name(), is_stateless ? router_key(service.name()) : actor_key{},
+        /*final_rejections=*/is_stateless, make_partitioning(service, settings.partitions)));
   }
   for (const auto& service : node->entity_host->services())
     if (service.has_entities())

@@ -170,16 +170,20 @@ class partition_manager final : public supervisor {
   partition_actor wanted_actor(const managed_partition& partition) const {
     if (partition.directory.empty()) return {kind::replica, 1};
     const auto view = node().view();
-    // A node that has lost its disk cannot tell whether the initial assignment still holds.
-    if (const auto* assigned = assignment_in(*view, partition);
-        view->is_provisional && assigned && assigned->replicas.size() < view->nodes.size() &&
+    const auto* assigned = assignment_in(*view, partition);
+    const bool is_placed =
+        settings_of(*environment_->config, partition.definition->name()).replicas != 0;
+    // A node that has lost its disk cannot tell whether the initial assignment still holds. A file
+    // may also gain nodes before the first view is committed, and the partition then lies
+    // elsewhere.
+    if (view->is_provisional && assigned &&
+        (assigned->replicas.size() < view->nodes.size() || (is_placed && node().settings)) &&
         partition.definition->name() != metadata_group_name &&
         !mutant(bug::provisional_view_bootstraps))
       return {kind::awaits_view};
-    // A service that an upgrade has added gets its placement from the controller.
-    if (!assignment_in(*view, partition) &&
-        settings_of(*environment_->config, partition.definition->name()).replicas != 0)
-      return {kind::awaits_view};
+    // A service that an upgrade has added gets its placement from the controller, at the request of
+    // the node announcer. Even without `replicas`, it omits drained nodes and shared hosts.
+    if (!assigned && (is_placed || node().settings)) return {kind::awaits_view};
     const auto target = target_of(partition);
     if (target.since == 0) return {kind::proxy};
     if (!partition.stored || !is_up_to_date(*partition.stored, target))

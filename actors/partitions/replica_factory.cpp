@@ -50,6 +50,10 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
   made.limits.log.segment_bytes = 256u << 10;
   made.limits.snapshot_bytes = made.limits.retention.bytes = 1u << 20;
   made.on_commit = {};
+  // An idle follower is heard once per heartbeat. The group has no table that would raise the
+  // default.
+  made.acknowledge.in_sync_lag =
+      std::max<duration>(made.acknowledge.in_sync_lag, 4 * node.timing.leader_heartbeat);
   return raft::spawn_replica(system, metadata::replica_context(node), std::move(made));
 }
 

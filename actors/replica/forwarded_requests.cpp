@@ -10,7 +10,9 @@
 namespace understudy {
 
 forwarded_requests::forwarded_requests(node_actor& self, forward_function forward)
-    : self_(self), forward_(std::move(forward)), replies_(self.node().ports.random->next()) {}
+    : self_(self), forward_(std::move(forward)), replies_(self.node().ports.random->next()) {
+  self.inspect_backlog("forwarded requests", [this] { return pending_.size(); });
+}
 
 dispatch_table forwarded_requests::with_session_handlers(std::vector<typed_handler> handlers) {
   dispatch_table table{std::move(handlers)};

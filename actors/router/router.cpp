@@ -117,13 +117,18 @@ request_sequence router::submit(const fill_function& fill, std::chrono::millisec
 void router::on_replies(message::ReplyBatch::Reader replies, node_id from) {
   const auto target_index = targets_.find(from);
   if (!target_index) return;
+  // Sequence numbers start again with the router. Suppose that node a restarts while its request 1
+  // waits at node b. Only the session tells b's reply from that to the new request 1.
+  const auto find_attempt = [&](std::uint64_t sequence) {
+    auto found = calls_.find_attempt(*target_index, {sequence});
+    if (found && found->replied.session.value != replies.getSession()) found.reset();
+    return found;
+  };
   // An attempt that waits for its turn at a live worker has not timed out.
   for (const auto sequence : replies.getWaiting())
-    if (const auto found = calls_.find_attempt(*target_index, {sequence}))
-      found->replied.sent_at = now();
+    if (const auto found = find_attempt(sequence)) found->replied.sent_at = now();
   for (auto reply : replies.getReplies())
-    if (const auto found = calls_.find_attempt(*target_index, {reply.getSequence()}))
-      on_reply(*found, reply);
+    if (const auto found = find_attempt(reply.getSequence())) on_reply(*found, reply);
 }
 
 void router::on_reply(const call_dispatcher::match& found, message::Reply::Reader reply) {

@@ -74,6 +74,7 @@ void manager::on_exit() {
 }
 
 caf::behavior manager::make_behavior() {
+  inspect_backlog("requests of a singleton", [this] { return deliveries_.size(); });
   register_as(manager_key(singleton_.name));
   return serve(dispatch_table{{on_frame<message::SingletonRequest>(
                    std::bind_front(&manager::handle_request, this))}},

@@ -82,8 +82,9 @@ pending_requests::reply_action pending_requests::on_reply(request_sequence seque
   return reply_action::requeue;
 }
 
-pending_requests::timeouts pending_requests::check_timeouts(time_point now,
-                                                            const instance_address& newest) {
+pending_requests::timeouts pending_requests::check_timeouts(
+    time_point now, const instance_address& newest,
+    const std::function<bool(node_id)>& is_running) {
   timeouts found;
   for (auto& [sequence, r] : requests_) {
     if (now >= r.deadline) {
@@ -92,7 +93,8 @@ pending_requests::timeouts pending_requests::check_timeouts(time_point now,
     }
     if (!r.instance) continue;
     if (!(*r.instance == newest) && !r.replaced_at) r.replaced_at = now;
-    if (r.replaced_at && now - *r.replaced_at >= options_.failover_grace)
+    if (r.replaced_at && now - *r.replaced_at >= options_.failover_grace &&
+        !is_running(r.instance->manager.node))
       found.unknown.push_back(sequence);
     else if (now - r.sent_at >= options_.retry_interval * r.attempts)
       found.resend.push_back(sequence);

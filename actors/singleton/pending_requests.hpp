@@ -20,6 +20,7 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -109,8 +110,11 @@ class pending_requests {
   reply_action on_reply(request_sequence sequence, std::uint64_t instance,
                         message::SingletonOutcome outcome);
   /// Returns the requests that are due for a retry or have timed out. `newest` is the newest known
-  /// instance.
-  timeouts check_timeouts(time_point now, const instance_address& newest);
+  /// instance. A request waits for a replaced instance as long as `is_running` is true for its
+  /// node, because a handler that outlasts the lease still has an outcome.
+  timeouts check_timeouts(
+      time_point now, const instance_address& newest,
+      const std::function<bool(node_id)>& is_running = [](node_id) { return false; });
   void erase(request_sequence sequence) { requests_.erase(sequence); }
   /// Returns all pending requests, each with a flag that is true if the request was sent.
   std::vector<std::pair<request_sequence, bool>> all() const;

@@ -135,7 +135,9 @@ class proxy final : public node_actor {
 
   // -- Timeouts and completion
   void check_timeouts() {
-    const auto due = pending_.check_timeouts(now(), locator_.newest());
+    const auto due = pending_.check_timeouts(now(), locator_.newest(), [this](node_id other) {
+      return node().links->is_running(other);
+    });
     for (const auto sequence : due.resend)
       send_to(sequence, instance_address{pending_.destination(sequence)});
     for (const auto sequence : due.rejected)

@@ -86,6 +86,9 @@ class admin_actor final : public node_actor {
     if (const auto group = next.services.extract(std::string{metadata_group_name}))
       next.metadata = group.mapped().begin()->second;
     next.first_view_version = node().views->first_version();
+    if (node().links->has_cut_links())
+      for (const auto& each : next.cluster->nodes)
+        next.deaf_to[each.id] = node().links->deaf_to(each.id);
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
   }

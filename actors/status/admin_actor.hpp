@@ -50,6 +50,8 @@ struct node_snapshot {
   /// The message::ServiceStatus of the local replica of the metadata group, if there is one.
   std::optional<frame> metadata = {};
   std::uint64_t first_view_version = 0;  ///< See view_cell::first_version().
+  /// For each node, the running nodes that do not hear it. Empty unless a link is cut.
+  std::map<node_id, std::vector<node_id>> deaf_to = {};
 };
 
 /// Requests a snapshot of the node's status.

@@ -130,17 +130,22 @@ class partition_assessor {
     if (!is_raft || !add_raft_members()) add_assigned_members(row);
     if (row != nullptr) mark_moving_replicas(*row);
     add_lag();
+    if (is_raft && row != nullptr) add_absent_voters(*row);
     count_replicas();
     health_.needed = service_.quorum_of(health_.voters);
     health_.is_frozen = row != nullptr && (row->step == move_step::frozen ||
                                            (row->surviving_disk != 0 && !health_.leader));
     health_.cannot_commit =
         health_.leader && reports_[*health_.leader] && reports_[*health_.leader]->getCannotCommit();
+    const bool is_split = !is_raft && !service_.has_holder() && !has_linked_quorum();
     // Without a quorum, a holder still serves until its lease expires.
     if ((health_.serving < health_.needed && !service_.has_holder()) || !has_executor() ||
-        health_.cannot_commit) {
+        health_.cannot_commit || is_split) {
       health_.level = health_level::unavailable;
       find_reason();
+      if (is_split && health_.serving >= health_.needed)
+        health_.reason = "the replicas cannot reach each other";
+      if (is_raft && !health_.leader) health_.blocking_voter = find_blocking_voter();
       health_.leader.reset();
     }
     return std::move(health_);
@@ -238,6 +243,32 @@ class partition_assessor {
     }
   }
 
+  /// A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
+  void add_absent_voters(const assignment& row) {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      const auto& status = nodes_[health_.leader.value_or(i)].status;
+      const bool is_row_current = status && status->getViewVersion() == layout_.view->version;
+      if (is_row_current && !is_voter_[i] && is_settled_replica(row, node_id_of(nodes_[i].name)))
+        health_.replicas[i].is_member = health_.replicas[i].is_behind = true;
+    }
+  }
+
+  /// Returns nullopt unless all voters have reported.
+  std::optional<std::size_t> find_blocking_voter() const {
+    std::optional<std::tuple<std::uint64_t, std::uint64_t, bool, std::size_t>> best;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!is_voter_[i]) continue;
+      if (!reports_[i] || reports_[i]->getRole() == message::Role::UNKNOWN) return std::nullopt;
+      bool may_lead = true;
+      for (const auto member : reports_[i]->getMembers())
+        if (member.getName() == nodes_[i].name)
+          may_lead = member.getPriority() > 0 && member.getKind() != "witness";
+      best = std::max(best, std::optional{std::tuple{reports_[i]->getLastEpoch(),
+                                                     reports_[i]->getLastIndex(), may_lead, i}});
+    }
+    return best && !std::get<2>(*best) ? std::optional{std::get<3>(*best)} : std::nullopt;
+  }
+
   void count_replicas() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
@@ -255,6 +286,27 @@ class partition_assessor {
       if (replica.is_member && (replica.is_behind || !is_reachable(i)))
         health_.level = health_level::degraded;
     }
+  }
+
+  /// Returns false if the node at `listener` reports that it does not hear the node at `speaker`.
+  bool hears(std::size_t listener, std::size_t speaker) const {
+    if (!nodes_[listener].status) return true;
+    for (const auto other : nodes_[listener].status->getNodes())
+      if (other.getName() == nodes_[speaker].name) return other.getState() == "alive";
+    return true;
+  }
+
+  /// Returns true if some voter has links in both directions to a quorum. Unlike a Raft leader, a
+  /// replica with several writers keeps its role without such links.
+  bool has_linked_quorum() const {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!is_voter_[i] || !is_reachable(i)) continue;
+      std::size_t linked = 1;
+      for (std::size_t j = 0; j < nodes_.size() && linked < health_.needed; ++j)
+        linked += j != i && is_voter_[j] && is_reachable(j) && hears(i, j) && hears(j, i);
+      if (linked >= health_.needed) return true;
+    }
+    return false;
   }
 
   /// Returns true if some reachable node executes the partition's requests.

@@ -2,11 +2,13 @@
 
 #include "actors/status/cluster_health.hpp"
 #include "actors/status/partition_status.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy {
 
@@ -15,10 +17,20 @@ namespace {
 constexpr std::chrono::seconds metadata_election_wait{15};
 constexpr std::chrono::seconds metadata_commit_wait{5};
 
+/// Returns false if the link between `x` and `y` is known to fail in either direction.
+bool are_linked(const node_snapshot& view, node_id x, node_id y) {
+  const auto hears = [&](node_id listener, node_id speaker) {
+    const auto found = view.deaf_to.find(speaker);
+    return found == view.deaf_to.end() || std::ranges::count(found->second, listener) == 0;
+  };
+  return hears(x, y) && hears(y, x);
+}
+
 bool hears_majority(const node_snapshot& view, const assignment& row) {
   const auto heard = std::ranges::count_if(row.replicas, [&](node_id each) {
     const auto found = std::ranges::find(view.peers, each, &node_status::node);
-    return each == view.node || (found != view.peers.end() && found->state == node_state::alive);
+    return each == view.node || (found != view.peers.end() && found->state == node_state::alive &&
+                                 are_linked(view, view.node, each));
   });
   return 2 * heard > std::ssize(row.replicas);
 }
@@ -75,6 +87,30 @@ bool lacks_write_quorum(const node_snapshot& view, const assignment& row, const 
   return group != view.cluster->placements.end() &&
          group->second.kind == group_kind::multi_writer && status.getAcknowledge() != "async" &&
          !status.hasReason() && !hears_majority(view, row);
+}
+
+/// Returns the reason why a cut link stops this node's requests to `service`, or an empty string.
+/// The replicas do not notice a link that fails only in the direction away from them.
+std::string cut_link_reason(const node_snapshot& view, const service_layout& service) {
+  const auto replicas = view.services.find(service.name);
+  if (replicas == view.services.end() || service.has_holder()) return {};
+  for (const auto& [partition, local] : replicas->second) {
+    opened_frame opened{local};
+    const std::string executor = opened.body<message::ServiceStatus>().getLeader();
+    const auto* row = view.cluster->find_assignment(service.name, partition);
+    if (executor.empty() || row == nullptr) continue;
+    const auto is_linked = [&](node_id node) {
+      return are_linked(view, node_id_of(executor), node);
+    };
+    const bool lacks_quorum = service.type != service_layout::kind::leader_follower &&
+                              std::cmp_less(std::ranges::count_if(row->replicas, is_linked),
+                                            service.quorum_of(row->replicas.size()));
+    if (lacks_quorum || !is_linked(view.node))
+      return group_name(service.name, {partition, service.partitions}) + ": " + executor +
+             " has no link to " + (lacks_quorum ? "enough replicas" : "this node") +
+             "; check the network";
+  }
+  return {};
 }
 
 std::string partition_unready_reason(const node_snapshot& view, const reported_service& service,
@@ -139,14 +175,21 @@ std::string metadata_problem(const node_snapshot& view) {
   opened_frame opened{*view.metadata};
   const auto status = opened.body<message::ServiceStatus>();
   if (status.getCannotCommit()) return "the metadata group cannot commit";
-  return status.getLeader().size() > 0 || status.getElecting() ? ""
-                                                               : "the metadata group has no leader";
+  const bool has_lost_vote =
+      status.getRole() == message::Role::RECOVERING || status.getRole() == message::Role::BOOTSTRAP;
+  return status.getLeader().size() > 0 || (status.getElecting() && !has_lost_vote)
+             ? ""
+             : "the metadata group has no leader";
 }
 
 std::string unready_reason(const node_context& node, const node_snapshot& view,
                            const std::vector<reported_service>& services) {
   auto reason = node_unready_reason(view, services);
   if (reason.empty()) reason = metadata_unready_reason(view, node.timing);
+  if (!view.deaf_to.empty() && node.settings)
+    for (const auto layout = layout_of(node.settings->current()->parsed);
+         const auto& each : layout.services)
+      if (reason.empty()) reason = cut_link_reason(view, each);
   if (const auto users = node.current_users(); reason.empty() && users && users->is_pending())
     reason = users_pending_text;
   return reason;

@@ -78,6 +78,14 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
                                subject.ends_with("have") ? "their" : "its", join_names(recovering),
                                recovering.size() == 1 ? "its disk" : "their disks"),
                    "restore these disks, or run " + recover_command(health)};
+  if (const auto at = partition.blocking_voter)
+    return finding{
+        level,
+        fmt::format("{} no leader, because only {}, which never leads, has the newest entries",
+                    subject, health.nodes[*at].name),
+        "wait a few seconds; if nothing changes, raise that node's priority and restart it, or if "
+        "it is a witness, run " +
+            recover_command(health)};
   if (partition.cannot_commit && recovering.empty())
     return finding{level, subject + " no quorum: " + partition.reason,
                    "free some space on these disks, or check them and the network"};

@@ -32,6 +32,13 @@ bool link_table::update(time_point now, duration delay) {
   return std::exchange(counts_, counts) != counts;
 }
 
+std::vector<node_id> link_table::deaf_to(node_id node) const {
+  std::vector<node_id> deaf;
+  for (const auto& [reporter, unheard] : unheard_by_)
+    if (std::ranges::count(unheard, node) > 0) deaf.push_back(reporter);
+  return deaf;
+}
+
 unsigned link_table::cut_links(node_id node) const {
   const auto found = counts_.find(node);
   return found == counts_.end() ? 0 : found->second;

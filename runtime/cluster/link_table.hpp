@@ -32,6 +32,8 @@ class link_table {
   unsigned cut_links(node_id node) const;
   /// Returns true if `node` is the local node, or if the local node hears it.
   bool is_running(node_id node) const { return unheard_by_.contains(node); }
+  /// Returns the running nodes that report that they do not hear `node`.
+  std::vector<node_id> deaf_to(node_id node) const;
   bool has_cut_links() const { return !counts_.empty(); }
 
  private:

@@ -55,7 +55,12 @@ void on_timer(follower_actor* self, time_point due) {
     s.election_deadline = busy_at + self->election_timeout();
   }
   if (now < s.election_deadline + priority_delay(self)) return arm_timer(self);
-  if (!can_campaign(self)) {  // Keep waiting for a leader.
+  if (!can_campaign(self)) {
+    // The leader may be quiescent. Another follower would wake it by a pre-vote.
+    if (!self->group().partition.is_sole())
+      self->broadcast<message::RecoveryStateRequest>(
+          self->configuration().voters(),
+          [self](auto request) { request.setDiskId(self->store().recovery.disk_id); });
     s.election_deadline = now + self->election_timeout();
     return arm_timer(self);
   }

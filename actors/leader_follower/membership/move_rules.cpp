@@ -13,7 +13,10 @@ using move_action = raft_move_step::action;
 
 std::optional<raft_move_step> next_addition(const assignment& target,
                                             const group_configuration& latest) {
-  for (const auto node : target.joining) {
+  auto wanted = target.joining;
+  if (!mutant(bug::assigned_replica_not_added))
+    wanted.insert(wanted.end(), target.replicas.begin(), target.replicas.end());
+  for (const auto node : wanted) {
     if (latest.find(node) == nullptr) return raft_move_step{move_action::add_learner, node};
     if (!latest.is_voter(node) && !mutant(bug::replica_removed_before_promotion))
       return raft_move_step{move_action::promote, node};
@@ -30,10 +33,21 @@ std::optional<raft_move_step> next_removal(const assignment& target,
   return std::nullopt;
 }
 
+/// Returns the next step for a group that was bootstrapped with other nodes than the view assigns.
+std::optional<raft_move_step> next_correction(const assignment& target,
+                                              const group_configuration& latest) {
+  if (target.is_moving() || target.version < latest.assignment_version()) return std::nullopt;
+  if (const auto step = next_addition(target, latest)) return step;
+  for (const auto node : latest.nodes())
+    if (!target.involves(node)) return raft_move_step{move_action::remove, node};
+  return std::nullopt;
+}
+
 }  // namespace
 
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context) {
+  if (const auto step = next_correction(target, latest)) return *step;
   if (target.step != move_step::switching) return {};
   if (target.version < latest.assignment_version() && !mutant(bug::older_assignment_followed))
     return {};
@@ -43,6 +57,10 @@ raft_move_step next_move_step(const assignment& target, const group_configuratio
   if (latest.index() > context.commit && !mutant(bug::move_reported_before_commit))
     return {move_action::await_commit};
   return {move_action::report_done};
+}
+
+bool differs_from_assignment(const assignment& target, const group_configuration& latest) {
+  return next_correction(target, latest).has_value();
 }
 
 bool is_joining(const assignment& target, node_id node) {

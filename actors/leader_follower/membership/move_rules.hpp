@@ -60,6 +60,14 @@ namespace rules {
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context);
 
+/// Returns true if `target` is current and has no move, but `latest` has other voters.
+///
+/// A group bootstraps from the nodes' files, before the first view is committed. Suppose that node
+/// a starts alone, stops at once, and starts again with b and c in its file. The first view then
+/// assigns all three nodes, but the group has only node a. The leader adds b and c as if they were
+/// joining.
+bool differs_from_assignment(const assignment& target, const group_configuration& latest);
+
 /// Returns true if the move in `target` adds `node`.
 bool is_joining(const assignment& target, node_id node);
 /// Returns true if the move in `target` removes `node`.

@@ -53,7 +53,8 @@ std::string describe_unready(leader_actor* self, const assignment& target,
   // Suppose that one move removed d, and this move adds d again. If d has missed both views, d
   // still runs its old replica, which may look caught up. But d deletes that replica when the new
   // view arrives. If d were a voter by then, it would forget its votes and acknowledged entries.
-  if (learner.disk.added_at() != target.since(learner.node))
+  if (rules::is_joining(target, learner.node) &&
+      learner.disk.added_at() != target.since(learner.node))
     return "waiting for " + name + " to replace its former replica";
   return {};
 }
@@ -80,7 +81,7 @@ void promote_if_ready(leader_actor* self, const assignment& target, const raft_m
 void advance(leader_actor* self) {
   const auto& spec = self->group();
   const auto target = spec.current_assignment();
-  if (!target || !target->is_moving() || self->is_ending()) return;
+  if (!target || self->is_ending() || !is_moving(*self)) return;
   // A leader whose own removal is in the log steps down after the commit, and leaves the move to
   // its successor.
   if (!self->configuration().is_voter(self->node().id)) return;
@@ -115,12 +116,14 @@ void advance(leader_actor* self) {
       report.percent = 100;
       break;
   }
-  report_move(self->node(), std::move(report));
+  if (target->is_moving()) report_move(self->node(), std::move(report));
 }
 
 bool is_moving(const role_base& self) {
   const auto target = self.group().current_assignment();
-  return target && target->is_moving();
+  return target &&
+         (target->is_moving() || (rules::differs_from_assignment(*target, self.configuration()) &&
+                                  self.node().view()->generation() > 0));
 }
 
 }  // namespace understudy::raft::replica_mover

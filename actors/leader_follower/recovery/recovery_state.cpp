@@ -109,9 +109,9 @@ std::vector<initial_member> find_initial_members(
   const initial_member local_member{self, local_state.disk_id};
   for (const auto& [node, peer_state] : peer_states) {
     const auto& members = peer_state.initial_members;
-    if (peer_state.can_vote() &&
-        std::find(members.begin(), members.end(), local_member) != members.end())
-      return members;
+    // The list also counts if the peer is recovering, as after a power failure during the first
+    // start.
+    if (std::find(members.begin(), members.end(), local_member) != members.end()) return members;
   }
   return {};
 }

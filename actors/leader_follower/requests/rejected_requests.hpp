@@ -10,6 +10,7 @@
 #include "messages/ids.hpp"
 #include "runtime/service/execute.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <deque>
 #include <map>
@@ -29,15 +30,33 @@ class rejected_requests {
     if (!rejections_.emplace(std::pair{session, sequence}, std::move(cause)).second) return;
     order_.emplace_back(session, sequence);
     if (order_.size() <= capacity_) return;
-    rejections_.erase(order_.front());
+    forget(order_.front());
     order_.pop_front();
+  }
+  /// Returns true if the table may have evicted a rejection of this request.
+  bool may_have_forgotten(session_id session, request_sequence sequence) const {
+    const auto found = forgotten_.find(session);
+    return session <= last_forgotten_session_ ||
+           (found != forgotten_.end() && sequence <= found->second);
   }
   std::size_t size() const { return rejections_.size(); }
 
  private:
   using id = std::pair<session_id, request_sequence>;
 
+  void forget(id request) {
+    rejections_.erase(request);
+    auto& highest = forgotten_[request.first];
+    highest = std::max(highest, request.second);
+    if (forgotten_.size() > capacity_)
+      last_forgotten_session_ =
+          std::max(last_forgotten_session_, forgotten_.extract(forgotten_.begin()).key());
+  }
+
   std::size_t capacity_;
+  /// The highest evicted request of each of the newest sessions.
+  std::map<session_id, request_sequence> forgotten_;
+  session_id last_forgotten_session_;
   std::map<id, rejection> rejections_;
   std::deque<id> order_;  ///< Oldest first.
 };

@@ -85,6 +85,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto outcomes_before = outcomes_added_;
   const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
   limits.read_only = submitted.getReadOnly();
+  limits.is_pinned = !from.epoch.is_none();
   limits.is_restoring = is_restore_marker(uncommitted_.get(restore_marker_key));
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
@@ -167,6 +168,12 @@ request_batch::reply_type request_batch::execute_one(session_id session,
                              : uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr)
     return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
+  if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
+    return {sequence,
+            message::Outcome::UNKNOWN,
+            message::Reason::OVERLOADED,
+            "the leader has rejected too many requests to remember this one; retry later",
+            {}};
   const auto key = scoped_idempotency_key(group_.service, request);
   if (key != 0)
     if (auto cached = find_idempotent_reply(session, key, request)) return *cached;

@@ -115,7 +115,8 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   // An uninitialized peer already knows that it may lack entries.
   if (!remote.initialized) remote.previous_vector = {};
   if (!remote.initialized || status.getFullVector())
-    remote.rolled_back = !remote.durable_vector.covers(remote.previous_vector);
+    remote.rolled_back =
+        group_.recovers_from_rollbacks && !remote.durable_vector.covers(remote.previous_vector);
 }
 
 void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader status) const {

@@ -145,6 +145,8 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
       result.written = entry;
   }
   if (replies.empty()) return result;
+  if (!result.read_index.is_none() && (result.written.none() || batch.repeated))
+    batch.token.merge(store_.vector_through(result.read_index));
   if (!result.written.none()) {
     result.write_index = store_.latest_index();
     result.written_at = node_.ports.clock->now();
@@ -276,7 +278,6 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   if (needs_entry && batch.options.reject_deletes)
     return reject(reply, *batch.options.reject_deletes);
   if (!view.has_changes() && !needs_entry) {
-    batch.token.merge(view.read_context());
     reply.body = std::move(ran.reply);
     return {};
   }

@@ -1,7 +1,7 @@
 #pragma once
 /// A request_view that tracks the dependencies of a handler's reads: the log index that must be
-/// durable before the reply is sent, and the version vector that another replica must have applied
-/// to give the same reply.
+/// durable before the reply is sent, and up to which another replica must have the entries to
+/// give the same reply.
 
 #include "actors/multi_writer/storage/store.hpp"
 #include "runtime/crdt/request_view.hpp"
@@ -47,25 +47,15 @@ class tracking_view final : public crdt::request_view {
   void reset() {
     request_view::reset();
     read_index_ = {};
-    if (!read_context_.empty()) read_context_ = {};
   }
   log_index read_index() const { return read_index_; }
-  const crdt::version_vector& read_context() const { return read_context_; }
 
  private:
-  void track_read(log_index index) {
-    if (index == read_index_) return;
-    read_index_ = std::max(read_index_, index);
-    store_.add_context_at(index, read_context_);
-  }
-  void track_full_scan() {
-    read_index_ = store_.latest_index();
-    read_context_ = store_.records().applied();
-  }
+  void track_read(log_index index) { read_index_ = std::max(read_index_, index); }
+  void track_full_scan() { read_index_ = store_.latest_index(); }
 
   const store& store_;
   log_index read_index_;
-  crdt::version_vector read_context_;
 };
 
 }  // namespace understudy::multi_writer

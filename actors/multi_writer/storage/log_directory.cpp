@@ -7,11 +7,10 @@ namespace understudy::multi_writer {
 
 void log_directory::push(const entry_range& next, std::size_t bytes) {
   if (!next.none()) {
-    auto& of_origin = sizes_[next.origin];
-    of_origin.cumulative_bytes.emplace_back(
-        next.last,
-        bytes + (of_origin.cumulative_bytes.empty() ? of_origin.compacted_bytes
-                                                    : of_origin.cumulative_bytes.back().second));
+    auto& of_origin = origins_[next.origin];
+    const auto before = of_origin.batches.empty() ? of_origin.compacted_bytes
+                                                  : of_origin.batches.back().cumulative_bytes;
+    of_origin.batches.push_back({last().next(), next.last, before + bytes});
     if (next.first > logged_vector_[next.origin] + 1)
       compacted_vector_.advance_to({next.origin, next.first - 1});
     logged_vector_.advance_to(next.last_dot());
@@ -23,10 +22,10 @@ void log_directory::compact_before(log_index first) {
   for (; first_ < first && !ranges_.empty(); first_ = first_.next()) {
     const auto& gone = ranges_.front();
     compacted_vector_.advance_to(gone.last_dot());
-    if (const auto of_origin = sizes_.find(gone.origin); of_origin != sizes_.end()) {
-      of_origin->second.compacted_bytes = of_origin->second.cumulative_bytes.front().second;
-      of_origin->second.cumulative_bytes.pop_front();
-      if (of_origin->second.cumulative_bytes.empty()) sizes_.erase(of_origin);
+    if (const auto of_origin = origins_.find(gone.origin); of_origin != origins_.end()) {
+      of_origin->second.compacted_bytes = of_origin->second.batches.front().cumulative_bytes;
+      of_origin->second.batches.pop_front();
+      if (of_origin->second.batches.empty()) origins_.erase(of_origin);
     }
     ranges_.pop_front();
   }
@@ -34,20 +33,22 @@ void log_directory::compact_before(log_index first) {
 
 std::uint64_t log_directory::bytes_not_covered_by(const crdt::version_vector& peer_vector) const {
   std::uint64_t sum = 0;
-  for (const auto& [origin, of_origin] : sizes_) {
-    const auto next = std::ranges::upper_bound(of_origin.cumulative_bytes, peer_vector[origin], {},
-                                               [](const auto& each) { return each.first; });
-    sum += of_origin.cumulative_bytes.back().second - (next == of_origin.cumulative_bytes.begin()
-                                                           ? of_origin.compacted_bytes
-                                                           : std::prev(next)->second);
+  for (const auto& [origin, of_origin] : origins_) {
+    const auto next =
+        std::ranges::upper_bound(of_origin.batches, peer_vector[origin], {}, &logged_batch::last);
+    sum += of_origin.batches.back().cumulative_bytes - (next == of_origin.batches.begin()
+                                                            ? of_origin.compacted_bytes
+                                                            : std::prev(next)->cumulative_bytes);
   }
   return sum;
 }
 
 crdt::version_vector log_directory::vector_before(log_index end) const {
   auto covered = compacted_vector_;
-  for (auto index = first_; index < end && index <= last(); index = index.next())
-    if (!at(index).none()) covered.advance_to(at(index).last_dot());
+  for (const auto& [origin, of_origin] : origins_) {
+    const auto next = std::ranges::lower_bound(of_origin.batches, end, {}, &logged_batch::index);
+    if (next != of_origin.batches.begin()) covered.advance_to({origin, std::prev(next)->last});
+  }
   return covered;
 }
 

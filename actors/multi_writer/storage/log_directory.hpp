@@ -4,7 +4,7 @@
 ///
 /// A log record is an entry batch or a snapshot chunk. A compacted log contains a complete
 /// snapshot. Entry batches are stored in their wire format, so they can be sent without encoding.
-/// The index takes 48 bytes per log record.
+/// The index takes 56 bytes per log record.
 
 #include "messages/ids.hpp"
 #include "runtime/crdt/version_vector.hpp"
@@ -86,19 +86,21 @@ class log_directory {
   void set_abandoned_bytes(std::uint64_t bytes) { abandoned_bytes_ = bytes; }
 
  private:
-  /// The sizes of one origin's entry batches.
-  struct origin_sizes {
+  struct logged_batch {
+    log_index index;
+    std::uint64_t last = 0;              ///< The number of the last entry.
+    std::uint64_t cumulative_bytes = 0;  ///< The size of the origin's batches, including this one.
+  };
+  struct origin_batches {
     std::uint64_t compacted_bytes = 0;
-    /// For each batch, the number of the last entry, and the total size up to and including the
-    /// batch.
-    std::deque<std::pair<std::uint64_t, std::uint64_t>> cumulative_bytes = {};
+    std::deque<logged_batch> batches = {};
   };
 
   log_index first_{1};
   log_index last_installed_;
   std::uint64_t abandoned_bytes_ = 0;
   std::deque<entry_range> ranges_;
-  std::map<crdt::origin_id, origin_sizes> sizes_;
+  std::map<crdt::origin_id, origin_batches> origins_;
   crdt::version_vector logged_vector_;  ///< Covers every entry that was ever logged or skipped.
   crdt::version_vector compacted_vector_;
 };

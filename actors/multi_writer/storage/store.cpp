@@ -4,11 +4,45 @@
 #include "runtime/ensure.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
 
 namespace understudy::multi_writer {
+
+namespace {
+
+/// Opens the log in `directory`, and tells it what may have happened to its unsynced records.
+///
+/// If the log is synced at intervals, a power failure can keep a later write and lose an earlier
+/// one. Such a hole looks like corruption. A file beside the log therefore names the boot in which
+/// the log was last written in that way. Raft keeps the same fact in its recovery state.
+result<std::unique_ptr<change_log>> open_after_any_crash(const ports& node_ports,
+                                                         const std::string& directory,
+                                                         log_options options) {
+  auto& storage = *node_ports.disk;
+  const auto path = directory + "/UNSYNCED";
+  const auto boot = std::to_string(storage.boot_id());
+  const auto previous = read_whole_file(storage, path, 64);
+  if (!previous && previous.error().code != errc::not_found) return previous.error();
+  if (previous)
+    options.tail_state =
+        *previous == boot && boot != "0" ? unsynced_tail::cached : unsynced_tail::lost;
+  auto opened = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
+                                   directory, options);
+  if (!opened) return opened;
+  // An outdated file is harmless, so a full disk does not stop a replica that has one.
+  if (options.sync_interval == duration{0}) {
+    if (previous) (void)storage.remove(path);
+  } else if (options.tail_state != unsynced_tail::cached) {
+    if (const auto marked = replace_file(storage, path, boot); !marked && !previous)
+      return marked.error();
+  }
+  return opened;
+}
+
+}  // namespace
 
 namespace {
 
@@ -43,8 +77,7 @@ result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::s
 }
 
 status store::recover(const ports& node_ports, const group& replica_group) {
-  auto changes = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
-                                    replica_group.directory, limits_.log);
+  auto changes = open_after_any_crash(node_ports, replica_group.directory, limits_.log);
   if (!changes) return changes.error();
   const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
@@ -118,16 +151,10 @@ void store::publish_changes(const crdt::entry& applied) {
 
 // -- Dependencies of reads
 
-void store::add_context_at(log_index index, crdt::version_vector& context) const {
+crdt::version_vector store::vector_through(log_index index) const {
+  if (index <= baseline_index_) return baseline_vector_;
   const auto& directory = log_->directory();
-  if (index <= baseline_index_)
-    context.merge(baseline_vector_);
-  else if (index < directory.first())
-    context.merge(directory.compacted_vector());
-  else if (index <= directory.last())
-    context.advance_to(directory.at(index).last_dot());
-  else
-    context.advance_to({origin_, records_.applied()[origin_]});
+  return index < directory.last() ? directory.vector_before(index.next()) : records_.applied();
 }
 
 void store::index_changes(const crdt::entry& applied, log_index index) {

@@ -53,8 +53,10 @@ class store {
   log_index latest_index() const { return batch_ ? log_->next_index() : log_->last_index(); }
   /// Returns an upper bound for the log index of the last change to the record `key`.
   log_index changed_at(std::string_view key) const { return changed_at_[bucket_of(key)]; }
-  /// Extends `context` to cover the entries of the log record at `index`.
-  void add_context_at(log_index index, crdt::version_vector& context) const;
+  /// Returns a vector that covers the log records up to `index`. The last change of a record does
+  /// not suffice for a session token: if a counter has concurrent increments from nodes a and b,
+  /// then a replica that has the later one may still lack the earlier one.
+  crdt::version_vector vector_through(log_index index) const;
 
   // -- Local entries
   /// Applies the changes of `view` as a new local entry and adds the entry to the pending batch.

@@ -24,7 +24,7 @@ bool rejects_former_member(const node_context& acceptor, const node_context& dia
 
 /// Returns true if a real link would reject `other`, which is not in the view of `node`, and has no
 /// newer view. Applies only to nodes that have started from a file, because tests add client nodes.
-bool rejects_stranger(const node_context& node, const node_context& other) {
+bool rejects_unknown_node(const node_context& node, const node_context& other) {
   return node.settings && !node.has_node(other.id) &&
          (other.view()->generation() == 0 || other.view()->version <= node.view()->version);
 }
@@ -41,8 +41,8 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
   if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign())
     return !rejects_former_member(*acceptor_context, *dialer_context) &&
-           !rejects_stranger(*acceptor_context, *dialer_context) &&
-           !rejects_stranger(*dialer_context, *acceptor_context);
+           !rejects_unknown_node(*acceptor_context, *dialer_context) &&
+           !rejects_unknown_node(*dialer_context, *acceptor_context);
   const auto reason = rules::check_same_cluster(
       acceptor_context->cluster, {acceptor_context->name, acceptor_cluster, {}},
       {dialer_context->name, dialer_cluster, to_string(address_of(dialer.name()))},

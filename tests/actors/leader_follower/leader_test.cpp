@@ -99,17 +99,18 @@ class Leader : public testing::Test {
   }
   template <class Body>
   void submit(session_id session, std::uint64_t sequence, message::Acknowledge when,
-              const std::string& key) {
-    caf::anon_send(role_, make_frame<message::SubmitBatch>(
-                              {0, client_, replica_key_, {}}, [&](message::SubmitBatch::Builder b) {
-                                b.setSession(session.value);
-                                b.setFirstPending(1);
-                                b.setAcknowledge(when);
-                                auto request = b.initRequests(1)[0];
-                                request.setSequence(sequence);
-                                request.setType(capnp::typeId<Body>());
-                                request.getBody().initAs<Body>().setKey(key);
-                              }));
+              const std::string& key, epoch pinned = {}) {
+    caf::anon_send(role_,
+                   make_frame<message::SubmitBatch>({0, client_, replica_key_, pinned},
+                                                    [&](message::SubmitBatch::Builder b) {
+                                                      b.setSession(session.value);
+                                                      b.setFirstPending(1);
+                                                      b.setAcknowledge(when);
+                                                      auto request = b.initRequests(1)[0];
+                                                      request.setSequence(sequence);
+                                                      request.setType(capnp::typeId<Body>());
+                                                      request.getBody().initAs<Body>().setKey(key);
+                                                    }));
     node_.run();
   }
   void submit(session_id session, std::uint64_t sequence, message::Acknowledge when) {
@@ -218,6 +219,25 @@ TEST_F(Leader, DelaysAsyncEntriesButSendsQuorumEntriesAtOnce) {
   node_.advance(2ms);
   submit(session, 8, async);
   EXPECT_THAT(entries_sent("b"), ElementsAre(2u)) << "a later batch flushes like the timer";
+}
+
+TEST_F(Leader, DropsARetryThatIsPinnedToAnotherEpoch) {
+  receive_reply("b", {.disk = 1, .match = 1});
+  receive_reply("c", {.disk = 1, .match = 1});
+  const auto session = open_session();
+  submit<AppendOnce>(session, 1, message::Acknowledge::QUORUM, "x", {99});
+  EXPECT_THAT(entries_sent("b"), testing::IsEmpty());
+  submit(session, 1, message::Acknowledge::QUORUM);
+  EXPECT_THAT(entries_sent("b"), testing::ElementsAre(1u));
+}
+
+TEST(RejectedRequests, KnowWhichRejectionsTheyMayHaveForgotten) {
+  rejected_requests table{2};
+  for (std::uint64_t session = 1; session <= 5; ++session) table.add({session}, {7}, {});
+  EXPECT_TRUE(table.may_have_forgotten({1}, {8})) << "the session itself is forgotten";
+  EXPECT_TRUE(table.may_have_forgotten({3}, {7}));
+  EXPECT_FALSE(table.may_have_forgotten({3}, {8}));
+  EXPECT_FALSE(table.may_have_forgotten({4}, {7}));
 }
 
 TEST_F(Leader, BatchesRequestsUntilInFlightEntriesCommit) {

@@ -104,9 +104,9 @@ soak: build
 swarm: configured
 	@cmake --build $(BUILD) -j $(JOBS) --target swarm_test
 ifdef SEED
-	@UNDERSTUDY_SEED=$(SEED) UNDERSTUDY_ONLY=$(ONLY) $(BUILD)/tests/swarm_test --gtest_brief=1
+	@UNDERSTUDY_SEED=$(SEED) UNDERSTUDY_ONLY=$(ONLY) $(BUILD)/tests/swarm_test --gtest_brief=1 --gtest_filter='Swarm.*'
 else
-	@seq $(JOBS) | UNDERSTUDY_SWARM_SECONDS=$(SWARM_SECONDS) xargs -P $(JOBS) -I{} $(BUILD)/tests/swarm_test --gtest_brief=1
+	@seq $(JOBS) | UNDERSTUDY_SWARM_SECONDS=$(SWARM_SECONDS) xargs -P $(JOBS) -I{} $(BUILD)/tests/swarm_test --gtest_brief=1 --gtest_filter='Swarm.*'
 endif
 
 # Fails if a public name has no docstring. Does not compile anything.

@@ -36,6 +36,14 @@ class simulated_console {
 
   simulated_console(simulation& world, const cluster_config& config)
       : world_(world), layout_(layout_of(config)) {
+    use_services_of(config);
+  }
+
+  /// Switches to the version of the program that has the services of `config`.
+  void use_services_of(const cluster_config& config) {
+    layout_.services = layout_of(config).services;
+    adopt_levels(layout_.view->settings.text);
+    services_.clear();
     for (const auto& each : layout_.services) services_.push_back({each.name, each.partitions});
   }
 
@@ -46,7 +54,7 @@ class simulated_console {
     return unready_reason(*world_.node(node).context(), *snapshot);
   }
   std::string unready_reason(const node_context& node, const node_snapshot& snapshot) const {
-    return understudy::unready_reason(node, snapshot, services_);
+    return understudy::unready_reason(node, snapshot, services_in(snapshot));
   }
 
   /// Returns the newest view of the nodes that respond.
@@ -82,7 +90,11 @@ class simulated_console {
       return !world_.node(each.first).running() || world_.node(each.first).paused();
     });
     if (statuses_.empty()) return "no node responds";
-    auto& node = world_.node(statuses_.rbegin()->first);
+    auto chosen = statuses_.rbegin()->first;
+    for (const auto& each : statuses_)
+      if (layout_.view->find(node_id_of(each.first))->membership == node_membership::active)
+        chosen = each.first;
+    auto& node = world_.node(chosen);
     const auto error = std::make_shared<std::optional<std::string>>();
     node.call([&] {
       send_cluster_command(*node.context(), fill, [error, replied = replied_view_](auto reply) {
@@ -134,7 +146,7 @@ class simulated_console {
       const auto snapshot = snapshot_of(node);
       if (!snapshot) continue;
       auto out = arenas_.emplace_back().initRoot<message::NodeStatus>();
-      fill_node_status(out, *node.context(), *snapshot, services_, true);
+      fill_node_status(out, *node.context(), *snapshot, services_in(*snapshot), true);
       statuses_[name] = out;
       if (!newest || snapshot->cluster->version > newest->version) newest = snapshot->cluster;
     }
@@ -144,8 +156,18 @@ class simulated_console {
                   [this](const auto& each) { return !layout_.view->find(node_id_of(each.first)); });
   }
 
+  /// Adds the services that an upgrade has brought to the node of `snapshot`.
+  std::vector<reported_service> services_in(const node_snapshot& snapshot) const {
+    auto all = services_;
+    for (const auto& [name, replicas] : snapshot.services)
+      if (std::ranges::count(all, name, &reported_service::name) == 0)
+        all.push_back({name, static_cast<std::uint32_t>(replicas.size())});
+    return all;
+  }
+
   /// Follows `settings apply`, as `status` does.
   void adopt_levels(const std::string& settings) {
+    if (settings.empty()) return;
     if (auto parsed = parse_shared_settings(settings))
       for (const auto& changed : layout_of(*parsed).services)
         for (auto& each : layout_.services)

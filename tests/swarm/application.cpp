@@ -18,6 +18,7 @@ struct bank : effect {
   explicit bank(outside_world* outside) : outside_(outside) {}
   void on(Charge::Reader charge) {
     outside_->effect_ids[charge.getJob().getId()].emplace(id());
+    if (attempt() == 1 && charge.getJob().getId() % 4 == 0) throw std::runtime_error{"try again"};
     perform(charge.getJob());
   }
 
@@ -70,12 +71,18 @@ void inbox::on(Ask::Reader ask) {
   perform(ask.getJob());
 }
 
-void courier::on(Start::Reader start) {
+void courier::on(Publish::Reader publish) {
+  const auto start = publish.getStart();
   const auto id = start.getJob().getId();
+  if (id % 8 == 0) log("job " + std::to_string(id));
   if (start.getWay() == Start::Way::MESSAGE) {
     send<Ask>(ref<inbox>{inbox_key(id)}).setJob(start.getBackground());
   } else if (start.getWay() == Start::Way::EFFECT) {
-    send<Charge>(ref<bank>{}, {.attempts = 3}).setJob(start.getBackground());
+    send<Charge>(ref<bank>{}, {.name = std::to_string(id), .attempts = 3})
+        .setJob(start.getBackground());
+    if (start.getBackground().getEnding() == Job::Ending::CRASH)
+      timer<Cancel>(std::chrono::milliseconds{start.getDelayMillis()}, std::to_string(id))
+          .setId(id);
   } else {
     const auto due_ms = now_ms() + start.getDelayMillis();
     auto due = timer<Due>(due_ms, std::to_string(id));

@@ -27,7 +27,15 @@ struct outside_world {
   std::map<duration, std::uint64_t> fencing_tokens;
 };
 
-enum class mark_kind : std::uint64_t { done, failed, reserved, released, fired_early, count };
+enum class mark_kind : std::uint64_t {
+  done,
+  failed,
+  reserved,
+  released,
+  refunded,
+  fired_early,
+  count
+};
 constexpr std::uint64_t mark_of(std::uint64_t id, mark_kind kind) {
   return id * static_cast<std::uint64_t>(mark_kind::count) + static_cast<std::uint64_t>(kind);
 }
@@ -50,13 +58,14 @@ struct inbox : entity<Marks> {
 
 /// Sends a message, sets a timer or starts an effect.
 struct courier : entity<Progress> {
-  using requests = list<Start>;
-  using messages = list<answer<Ask>, answer<Charge>, Due>;
+  using requests = list<Publish>;
+  using messages = list<answer<Ask>, answer<Charge>, Due, Cancel>;
   static constexpr bool tolerates_repeats = true;
-  void on(Start::Reader start);
+  void on(Publish::Reader publish);
   void on(answer<Ask> asked);
   void on(answer<Charge> charged);
   void on(Due::Reader due);
+  void on(Cancel::Reader due) { cancel<Charge>(std::to_string(due.getId())); }
 
  private:
   void deliver(std::uint64_t id, mark_kind kind);
@@ -77,7 +86,7 @@ struct saga : steps<saga, Progress> {
   using messages = list<Due>;
   static auto plan() {
     return std::array{step{"reserve", &saga::reserve, &saga::release},
-                      step{"linger", &saga::linger}, step{"charge", &saga::charge}};
+                      step{"linger", &saga::linger}, step{"charge", &saga::charge, &saga::refund}};
   }
   void on(Await::Reader await, responder<Total> client);
   void on(Due::Reader) {}
@@ -85,6 +94,7 @@ struct saga : steps<saga, Progress> {
   void release() { deliver(mark_kind::released); }
   void linger();
   void charge();
+  void refund() { deliver(mark_kind::refunded); }
   void finished(const ending& end);
 
  private:

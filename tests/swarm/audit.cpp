@@ -28,10 +28,16 @@ std::int64_t read_tally(deployment& cluster, const std::string& service, const s
              : number_in(must_succeed(cluster, client.call<Get>(ref<tally>{key})).reply());
 }
 
-/// Reads each inbox once.
+/// Collects the traces of background work, and reads each inbox once.
 class inbox_reader {
  public:
-  explicit inbox_reader(deployment& cluster) : cluster_(cluster) {}
+  explicit inbox_reader(deployment& cluster) : cluster_(cluster) {
+    for (const auto& entry : cluster.world().timeline().entries())
+      if (entry.message.starts_with("entity_log"))
+        logged.insert(std::stoull(entry.message.substr(entry.message.find("job ") + 4)));
+  }
+
+  std::multiset<std::uint64_t> logged;  ///< The jobs that an entity has named in the log.
 
   std::size_t count(std::uint64_t id, mark_kind kind, int copy = 0) {
     const auto [found, is_new] = marks_.try_emplace(inbox_key(id, copy));
@@ -57,13 +63,14 @@ const char* check_background(std::uint64_t id, const recorded_job& job, deployme
   const auto has_leader = [](const auto& each) {
     return each.pattern == replication_pattern::leader_follower;
   };
-  const auto endings = inboxes.count(id, job.fails ? mark_kind::failed : mark_kind::done);
+  const bool fails = job.ending != Job::Ending::SUCCEED;
+  const auto endings = inboxes.count(id, fails ? mark_kind::failed : mark_kind::done);
   const auto effects = cluster.outside.effect_ids[id].size();
   if (inboxes.count(id, mark_kind::fired_early) > 0) return "a timer has fired early";
   if (job.outcome == outcome_kind::rejected && endings + effects > 0)
     return "a rejected request has started work";
   if (!sender.keeps_commits || !receiver.keeps_commits) return nullptr;
-  if (inboxes.count(id, job.fails ? mark_kind::done : mark_kind::failed) > 0)
+  if (inboxes.count(id, fails ? mark_kind::done : mark_kind::failed) > 0)
     return "work has the wrong ending";
   const bool is_durable = job.outcome == outcome_kind::done &&
                           (job.acknowledge != acknowledgement::async || sender.keeps_async_writes);
@@ -76,8 +83,12 @@ const char* check_background(std::uint64_t id, const recorded_job& job, deployme
     if (inboxes.count(id, mark_kind::done, copy) != endings)
       return "a fan-out has not reached each row once";
   if (job.kind == "steps" && (inboxes.count(id, mark_kind::reserved) != endings ||
-                              inboxes.count(id, mark_kind::released) != (job.fails ? endings : 0)))
+                              inboxes.count(id, mark_kind::released) != (fails ? endings : 0)))
     return "a step or its undo has not run once";
+  if (job.kind == "steps" && job.ending != Job::Ending::REJECT &&
+      inboxes.count(id, mark_kind::refunded) != (fails ? endings : 0))
+    return "an abandoned step was not undone once";
+  if (inboxes.logged.count(id) > endings) return "a line was logged without a commit, or twice";
   return nullptr;
 }
 

@@ -15,7 +15,9 @@
 
 namespace understudy::swarm {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""s;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""us;
 using names = std::vector<std::string>;
 
 /// Returns a random element of `values`, which must not be empty.

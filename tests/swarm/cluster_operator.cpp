@@ -74,14 +74,18 @@ void cluster_operator::lead() {
 }
 
 void cluster_operator::join() {
-  if (cluster_.machines.size() >= machines_max) return;
+  if (cluster_.machines.size() < machines_max) add_node(true);
+}
+
+void cluster_operator::add_node(bool is_random) {
+  if (cluster_.machines.size() >= 2 * machines_max) return;
   const auto name = new_name();
   machine added{.file = cluster_.machines.at(any_member()).file,
-                .is_witness = random_.bernoulli(0.15),
+                .is_witness = is_random && random_.bernoulli(0.15),
                 .is_lost = true};
   added.file.add_node(name);
   choices draw{random_.next()};
-  draw_node(added.file, draw, name);
+  if (is_random) draw_node(added.file, draw, name);
   if (!added.file.parse()) return;
   cluster_.add_machine(name, std::move(added));
   joining_[name] = random_.next();
@@ -248,13 +252,16 @@ void cluster_operator::change_file() {
   auto& file = cluster_.machines.at(name).file;
   choices draw{random_.next()};
   draw_node(file, draw, name);
+  cluster_.machines.at(name).has_changed_file = true;
   cluster_.note(fmt::format("operator: the table of {} is {}", name, file.nodes.at(name)));
   restart(name);
 }
 
 /// Adds nodes to the files of all nodes, as a user does who has not read about `--join`.
 void cluster_operator::grow_file() {
-  const auto old_nodes = cluster_.members();
+  auto old_nodes = cluster_.world().nodes();
+  std::erase_if(old_nodes, [this](const auto& name) { return cluster_.machines.at(name).is_lost; });
+  if (old_nodes.empty()) return;
   auto grown = cluster_.machines.at(old_nodes.front()).file;
   names added;
   for (auto count = random_.between(1, 2); count > 0 && cluster_.machines.size() < machines_max;
@@ -347,6 +354,34 @@ void cluster_operator::remove_misconfigured_nodes() {
     }
 }
 
+/// Takes the verdict's next step, but only where the docs say that the cluster needs an operator.
+void cluster_operator::follow_advice() {
+  // A fault has put the disk of the replaced machine into the new machine.
+  for (const auto& name : cluster_.damage.has_lost_disk ? cluster_.members() : names{})
+    if (auto& node = cluster_.world().node(name);
+        cluster_.machines.at(name).joined &&
+        node.exit_message().find("empty its data directory") != std::string::npos)
+      node.restart_empty();
+  if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;
+  const auto status = cluster_.console().status();
+  if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
+  if (status.starts_with("unavailable") && status.find("add one with run --join") != status.npos)
+    return add_node(false);
+  for (auto& [name, host] : cluster_.machines) {
+    auto& keys = host.file.nodes.at(name);
+    if (status.find("only " + name + ", which never leads") == status.npos ||
+        !keys.contains("priority") || keys["priority"] != "0")
+      continue;
+    keys.erase("priority");
+    host.has_changed_file = true;
+    cluster_.note("operator: raises the priority of " + name);
+    return restart(name);
+  }
+  if (!cluster_.may_need_recovery() || status.find("command recover") == status.npos) return;
+  cluster_.damage.has_lost_commits = true;
+  cluster_.note("operator: recover: " + cluster_.console().start_recovery({}));
+}
+
 std::string cluster_operator::finish() {
   remove_misconfigured_nodes();
   const bool is_second =
@@ -359,12 +394,10 @@ std::string cluster_operator::finish() {
     set_version(host.file, is_second);
     restart(name);
   }
+  auto& file = cluster_.machines.at(cluster_.members().front()).file;
+  cluster_.console().use_services_of(*file.parse());
   auto remaining = continue_recovery();
-  if (remaining.empty() && cluster_.may_need_recovery() &&
-      cluster_.console().status().find("command recover") != std::string::npos) {
-    cluster_.damage.has_lost_commits = true;
-    cluster_.note("operator: recover: " + cluster_.console().start_recovery({}));
-  }
+  if (remaining.empty()) follow_advice();
   remaining += continue_joins();
   const auto view = cluster_.view();
   if (view->are_moves_paused)

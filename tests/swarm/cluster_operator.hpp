@@ -49,6 +49,8 @@ class cluster_operator {
   void grow_file();
   void upgrade();
 
+  /// With `is_random`, the node may be a witness, or have any priority, weight, zone and host.
+  void add_node(bool is_random);
   std::string any_member();
   std::string new_name() const;
   /// Returns the error, or an empty string.
@@ -57,6 +59,7 @@ class cluster_operator {
   void await_readiness(const std::string& name);
   std::string continue_joins();
   std::string continue_recovery();
+  void follow_advice();
   void remove_misconfigured_nodes();
   backup::transport backup_transport();
 
@@ -65,6 +68,7 @@ class cluster_operator {
   /// The machines that wait for the answer to `run --join`, with the id of the attempt.
   std::map<std::string, std::uint64_t> joining_;
   names lost_;
+  std::string last_status_;
   /// Whether each user must exist. Omits a user whose last change has no certain outcome.
   std::map<std::string, bool> users_;
   std::optional<stored_backup> backup_;

@@ -6,6 +6,7 @@
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/simulation/incarnation.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -69,7 +70,9 @@ deployment::deployment(const scenario& plan)
   outside.now = [this] { return world_.now(); };
   addresses.attach(world_);
   add_checks();
-  for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
+  for (const auto& each : plan.file.nodes)
+    add_machine(each.first, {plan.file}).disk().set_slowdown(plan.disk_slowdown);
+  if (plan.distance > 0s) world_.network().set_delay(plan.distance / 10, plan.distance);
   for (const auto& name : world_.nodes()) world_.node(name).start();
   supervise();
   if (!world_.run_until([this] { return !view()->nodes.empty(); }, 1s))
@@ -77,19 +80,35 @@ deployment::deployment(const scenario& plan)
 }
 
 void deployment::add_checks() {
-  world_.add_replica_check([this](sim::node& host, const inspectable& replica) {
-    if (damage.has_lost_commits) return std::optional<std::string>{};
-    auto violation = invariants_.check_replica(host.name(), host.start_count(), replica,
-                                               world_.now(), host.paused());
-    if (violation) *violation += " (" + std::string{replica.view().service} + ")";
-    return violation;
-  });
+  world_.add_replica_check(std::bind_front(&deployment::check_replica, this));
   world_.add_check("messages", [this] {
     return messages_.violation() && keeps_commits("shop") && keeps_commits("depot")
                ? messages_.violation()
                : std::nullopt;
   });
   world_.set_disk_loss_guard([this](const std::string& name) { return try_lose_disk(name); });
+}
+
+std::optional<std::string> deployment::check_replica(sim::node& host, const inspectable& replica) {
+  const auto state = replica.view();
+  const auto suffix = [&] { return " (" + std::string{state.service} + ")"; };
+  if (state.role == "candidate" && !damage.has_lost_commits &&
+      state.service != metadata_group_name) {
+    const auto* first = config().find_node(host.name());
+    if (state.witness ||
+        (first && first->priority == 0 && !machines.at(host.name()).has_changed_file))
+      return "a witness or a node with priority 0 campaigns" + suffix();
+  }
+  // A leader does not count the time in its handlers against its followers.
+  const bool is_busy =
+      host.current_incarnation()->busy_until + config().timing.heartbeat > world_.now();
+  auto violation = invariants_.check_replica(host.name(), host.start_count(), replica, world_.now(),
+                                             host.paused() || is_busy);
+  if (!violation) return std::nullopt;
+  damage.has_repeated_vote |= damage.has_lost_commits &&
+                              damage.faults.contains(fault_kind::disk_rollback) &&
+                              violation->find("two leaders") != std::string::npos;
+  return damage.has_lost_commits ? std::nullopt : std::optional{*violation + suffix()};
 }
 
 // -- Starting a node
@@ -187,7 +206,8 @@ void deployment::check_recovered(sim::node& node) {
                             until = damage.recovering.at(node.name())](const auto& snapshot) {
     const auto found = damage.recovering.find(node.name());
     if (snapshot && node.running() && found != damage.recovering.end() && found->second == until &&
-        console_.unready_reason(*node.context(), *snapshot).empty())
+        console_.unready_reason(*node.context(), *snapshot).empty() &&
+        metadata_problem(*snapshot).empty())
       damage.recovering.erase(found);
   };
   node.call(
@@ -209,7 +229,12 @@ bool deployment::survives_loss_of(const std::string& name) const {
   for (const auto& [group, placement] : current->placements)
     for (const auto& row : placement.partitions)
       if (row.involves(lost) && !(survives(row.replicas) && survives(row.previous))) return false;
-  return !current->is_provisional;
+  // /readyz does not wait for a service that only some nodes run.
+  const bool is_upgrading = std::ranges::any_of(machines, [&](const auto& each) {
+    return each.second.file.shared.contains("service.counter") !=
+           current->placements.contains("counter");
+  });
+  return !current->is_provisional && !is_upgrading;
 }
 
 bool deployment::try_lose_disk(const std::string& name, duration length) {

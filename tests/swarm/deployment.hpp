@@ -22,6 +22,7 @@ struct machine {
   view_ptr joined = {};
   bool is_witness = false;
   bool is_lost = false;  ///< True if the machine never starts again.
+  bool has_changed_file = false;
 };
 
 /// The events so far after which the documentation promises less.
@@ -31,6 +32,8 @@ struct damage {
   bool has_lost_disk = false;
   /// True after a forced recovery, or the rollback of a disk image that no peer may have noticed.
   bool has_lost_commits = false;
+  /// True if such a rollback has given an epoch two leaders, after which nothing is promised.
+  bool has_repeated_vote = false;
   /// The nodes that have lost their disk, and have not been ready since. The value is the time
   /// until which the disk may lose more.
   std::map<std::string, duration> recovering;
@@ -85,6 +88,7 @@ class deployment {
   view_ptr view_of_a_peer(const node_context& node);
   bool survives_loss_of(const std::string& name) const;
   void add_checks();
+  std::optional<std::string> check_replica(sim::node& host, const inspectable& replica);
   void supervise();
   void check_recovered(sim::node& node);
 

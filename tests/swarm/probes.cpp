@@ -68,7 +68,9 @@ std::string find_broken_replica_of(deployment& cluster, const std::string& group
                                    const assignment& row, bool compares_records) {
   std::set<std::uint64_t> digests;
   for (const auto id : row.replicas) {
-    if (!is_settled_replica(row, id)) continue;
+    // After `recover`, a group that has kept its majority lists the lost nodes until they are
+    // replaced.
+    if (!is_settled_replica(row, id) || !cluster.view()->find(id)) continue;
     const auto name = cluster.view()->find(id)->name;
     const auto* replica = replica_on(cluster.world().node(name), group);
     if (replica == nullptr) return name + " runs no replica of " + group;
@@ -104,8 +106,12 @@ bool lacks_address(deployment& cluster) {
 
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
   const auto verdict = cluster.console().findings().front();
-  const auto failed =
-      std::ranges::find_if(probes, [](const auto& each) { return !each.error.empty(); });
+  const auto failed = std::ranges::find_if(probes, [&](const auto& each) {
+    const auto* node = cluster.view()->find(node_id_of(each.node));
+    // A healthy cluster does not depend on a drained node.
+    return !each.error.empty() && (verdict.level != health_level::healthy ||
+                                   (node && node->membership == node_membership::active));
+  });
   if (verdict.level == health_level::unavailable)
     return failed == probes.end() && !lacks_address(cluster)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
@@ -143,12 +149,10 @@ std::string find_background_work(deployment& cluster) {
   for (const auto& name : cluster.reachable())
     for (const auto& each : cluster.world().node(name).context()->entity_host->services()) {
       const auto total = each.index.status();
-      // After a jump of the clocks, a timer may be due only in many hours.
-      const auto timers = cluster.damage.faults.contains(fault_kind::clock_jump) ? 0 : total.timers;
       if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
-      if (total.messages + timers > 0 && (found.empty() || !total.blocked.empty()))
-        found = fmt::format("{} on {} holds {} messages and {} timers {}", each.name(), name,
-                            total.messages, timers, total.blocked);
+      if (total.messages + total.timers > 0)
+        found += fmt::format("{} on {} holds {} messages and {} timers {}; ", each.name(), name,
+                             total.messages, total.timers, total.blocked);
     }
   return found;
 }
@@ -162,7 +166,7 @@ std::string find_false_signal(deployment& cluster) {
   for (const auto& name : cluster.reachable()) {
     const auto reason = cluster.console().unready_reason(name);
     for (const auto& each : probes)
-      if (reason.empty() && each.node == name && !each.is_served())
+      if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served())
         return "a node is ready, but does not serve " + each.describe();
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())

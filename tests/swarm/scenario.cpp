@@ -20,7 +20,7 @@ void draw_faults(scenario& plan, choices& draw) {
       .gap_max = one_of<duration>(random, {200ms, 500ms, 1500ms}),
       .lasts_min = 5ms,
       .lasts_max = one_of<duration>(random, {300ms, 800ms, 2500ms})};
-  const auto share = one_of<double>(random, {0.1, 0.25, 0.5});
+  const auto share = one_of<double>(random, {0.0, 0.1, 0.25, 0.5});
   // The operator joins, removes and upgrades nodes.
   for (const auto& each : all_fault_kinds())
     recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
@@ -36,6 +36,8 @@ void draw_faults(scenario& plan, choices& draw) {
   for (std::size_t i = 0; i < drawn.size(); ++i) {
     drawn[i].at = drawn[i].at * percent / 100;
     drawn[i].lasts = i + lasting_count >= drawn.size() ? lasting : drawn[i].lasts * percent / 100;
+    // Only a power failure of most nodes reveals a write that was acknowledged too early.
+    if (drawn[i].kind == fault_kind::crash && draw.on("blackouts", 0.4)) drawn[i].nodes = nodes;
     if (draw.on(fmt::format("f{}", i), 1)) plan.faults.push_back(drawn[i]);
   }
 }
@@ -65,6 +67,11 @@ scenario draw_scenario(choices& draw) {
   const auto config = *plan.file.parse();
   plan.has_tight_limits = draw.on("tight_limits", 0.3);
   plan.starts_early = draw.on("starts_early", 0.2);
+  const duration heartbeat = std::min(config.timing.heartbeat, config.timing.leader_heartbeat);
+  plan.distance = draw.pick<duration>("distance", {}, {heartbeat / 20, heartbeat / 4}, 0.4);
+  plan.disk_slowdown =
+      draw.pick("slow_disks", 1.0, {2.0, static_cast<double>(heartbeat / 4ms)}, 0.4);
+  plan.has_ambushes = draw.on("ambushes", 0.3);
   for (const auto& each : workload::kinds(config))
     if (draw.on(each, each.ends_with("tallies") ? 0.85 : 0.5)) plan.work.push_back(each);
   for (const auto& each : workload::habits())
@@ -74,7 +81,7 @@ scenario draw_scenario(choices& draw) {
   plan.requests = draw.pick("requests", 300, {0, 20, 800, 800, 2000});
   plan.load = draw.pick("load", 0.0, {0.1, 0.3, 1.0, 3.0});
   plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
-  if (draw.on("faults", 0.75)) draw_faults(plan, draw);
+  if (draw.on("faults", 0.8)) draw_faults(plan, draw);
   if (draw.on("commands", 0.65)) draw_commands(plan, draw);
   return plan;
 }
@@ -92,6 +99,10 @@ std::string to_string(const scenario& plan) {
   text += fmt::format("{} requests in {} ms, {} at once, load {}: {}; {}\n", plan.requests,
                       plan.length / 1ms, plan.burst, plan.load, fmt::join(plan.work, ", "),
                       fmt::join(plan.habits, ", "));
+  text += fmt::format("distance {} us, disk slowdown {}{}{}{}\n", plan.distance / 1us,
+                      plan.disk_slowdown, plan.has_ambushes ? ", ambushes" : "",
+                      plan.has_tight_limits ? ", tight limits" : "",
+                      plan.starts_early ? ", early start" : "");
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   for (const auto& each : plan.commands)
     text += fmt::format("at {:.3f} s: operator {}\n", each.at / 1.0s, each.name);

@@ -25,6 +25,12 @@ struct scenario {
   bool has_tight_limits = false;
   /// True if faults and commands do not wait until the new cluster is healthy.
   bool starts_early = false;
+  /// The usual delay of a frame, and the slowdown of all disks. Both widen the windows for a fault.
+  duration distance{};
+  double disk_slowdown = 1;
+  /// True if each fault waits for a node to log something, such as a new role, and then hits that
+  /// node.
+  bool has_ambushes = false;
 
   names work;    ///< See workload::kinds().
   names habits;  ///< See workload::habits().

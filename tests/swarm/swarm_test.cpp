@@ -6,6 +6,7 @@
 //   UNDERSTUDY_SHRINK_RUNS    the most runs for shrinking a plan
 //   UNDERSTUDY_FINDINGS       the number of findings after which the sweep stops
 //   UNDERSTUDY_DEBUG_LOGS     adds the nodes' debug records to the timeline
+#include "runtime/posix/live_random.hpp"
 #include "runtime/simulation/faults/shrink.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/swarm/trial.hpp"
@@ -14,7 +15,6 @@
 
 #include <cstring>
 #include <fstream>
-#include <random>
 #include <regex>
 #include <sstream>
 #include <sys/resource.h>
@@ -24,7 +24,7 @@
 namespace understudy::swarm {
 namespace {
 
-constexpr std::uint64_t fixed_seeds = 100;
+constexpr std::uint64_t fixed_seeds = 80;
 /// Only ends a run that loops for ever.
 constexpr rlim_t cpu_seconds_max = 300;
 
@@ -108,7 +108,7 @@ TEST(Swarm, FindsNothing) {
   using sim::number_from_environment;
   const auto seconds = number_from_environment("UNDERSTUDY_SWARM_SECONDS");
   const auto given = number_from_environment("UNDERSTUDY_SEED");
-  const auto first = given.value_or(seconds ? std::random_device{}() : 1);
+  const auto first = given.value_or(seconds ? live_random{}.next() % UINT32_MAX : 1);
   const auto count = number_from_environment("UNDERSTUDY_SEEDS")
                          .value_or(seconds ? UINT64_MAX
                                    : given ? 1

@@ -66,6 +66,9 @@ const char* find_anomaly(const tally_operation& first, const tally_operation& se
   if (first.digit && executions_in(second.value, *first.digit) == 0 &&
       must_see(second, first, promised))
     return "a request has missed an acknowledged write";
+  if (second.follows == &first && !includes(second.value, first.value) &&
+      (is_raft(promised) || promised.keeps_async_writes))
+    return "a session has gone back";
   if (!reads_quorum(first, promised) || !reads_quorum(second, promised) ||
       includes(second.value, first.value))
     return nullptr;

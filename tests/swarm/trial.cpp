@@ -10,7 +10,7 @@ namespace {
 
 /// Returns how long a cluster may take for anything after its faults have ended. The fixed part
 /// covers the longest backoffs, of one minute.
-duration patience_of(const deployment& cluster) {
+duration timeout_of(const deployment& cluster) {
   return 90s + 100 * cluster.config().timing.election_timeout_min;
 }
 
@@ -18,10 +18,31 @@ void require(const std::string& check, const std::string& violation) {
   if (!violation.empty()) throw std::runtime_error{check + ": " + violation};
 }
 
+std::string describe_moves(const deployment& cluster) {
+  const auto view = cluster.view();
+  const auto list = [&](const std::vector<node_id>& nodes) {
+    std::string text;
+    for (const auto each : nodes) text += view->find(each) ? view->find(each)->name : "?";
+    return text;
+  };
+  std::string text;
+  for (const auto& [name, placement] : view->placements)
+    for (int i = 0; const auto& row : placement.partitions) {
+      if (row.is_moving() || !row.retiring.empty())
+        text += fmt::format(
+            "\n{}/{}: step {}, replicas [{}], previous [{}], joining [{}], retiring [{}]", name, i,
+            static_cast<int>(row.step), list(row.replicas), list(row.previous), list(row.joining),
+            list(row.retiring));
+      ++i;
+    }
+  return text;
+}
+
 void require_soon(deployment& cluster, const std::string& check,
                   const std::function<std::string()>& problem, duration limit) {
   if (const auto text = cluster.await(problem, limit); !text.empty())
-    require(check, text + "\n" + cluster.console().status());
+    require(check, text + "\n" + cluster.console().status() + find_broken_replica(cluster) +
+                       describe_moves(cluster));
 }
 
 std::string find_unready_node(deployment& cluster) {
@@ -44,14 +65,14 @@ void require_progress(deployment& cluster, cluster_operator& admin, const std::s
         if (problem.empty()) problem = find_failing_request(cluster);
         return problem;
       },
-      patience_of(cluster) + backlog);
+      timeout_of(cluster) + backlog);
   require_soon(
       cluster, check,
       [&] {
         return find_background_work(cluster) + find_broken_replica(cluster) +
                admin.find_outdated_node();
       },
-      patience_of(cluster));
+      timeout_of(cluster));
 }
 
 class trial {
@@ -65,7 +86,7 @@ class trial {
     if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0 && !is_truth_deferred(plan_))
       check_truth();
     heal();
-    require_progress(cluster_, admin_, "progress", backlog());
+    require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     check_truth();
     check_safety();
     check_leftovers();
@@ -73,6 +94,7 @@ class trial {
   }
 
   simulation& world() { return cluster_.world(); }
+  bool is_void() const { return cluster_.damage.has_repeated_vote; }
   std::string timeline() {
     return world().timeline().text(SIZE_MAX) +
            (restored_ ? restored_->world().timeline().text(SIZE_MAX) : "");
@@ -85,8 +107,17 @@ class trial {
                                                 plan_.file.nodes.size());
   }
 
+  /// Returns the time in which one node sends its whole disk to all others, at the rate of moves.
+  duration copy_time() {
+    std::uint64_t bytes = 0;
+    for (const auto& name : world().nodes())
+      bytes = std::max(bytes, world().node(name).disk().used_bytes());
+    const auto rate = parse_shared_settings(cluster_.view()->settings.text)->moves.bytes_per_second;
+    return std::chrono::seconds{bytes * world().nodes().size() / rate};
+  }
+
   void await_outcomes() {
-    if (!world().run_until([this] { return record_.pending == 0; }, patience_of(cluster_)))
+    if (!world().run_until([this] { return record_.pending == 0; }, timeout_of(cluster_)))
       require("progress", "a request has no outcome");
   }
 
@@ -109,8 +140,10 @@ class trial {
     auto end = plan_.length * 5 / 4;  // Includes the last retries.
     clients_.start_load();
     for (const auto& each : plan_.faults) {
-      world().after(each.at, [this, each] { inject(each); });
-      if (each.lasts != lasting) end = std::max(end, each.at + each.lasts);
+      world().after(each.at, [this, each] {
+        plan_.has_ambushes ? lie_in_wait(each, world().now() + ambush_time()) : inject(each);
+      });
+      if (each.lasts != lasting) end = std::max(end, each.at + each.lasts + ambush_time());
     }
     for (const auto& each : plan_.commands) {
       world().run_for(std::max(start + each.at - world().now(), duration{}));
@@ -135,16 +168,53 @@ class trial {
     return target == current_leader || !plan_.file.nodes.contains(other) ? other : target;
   }
 
+  bool is_witness(const std::string& name) const {
+    const auto& host = cluster_.machines.at(name);
+    return host.is_witness || host.file.parse()->find_node(name)->is_witness;
+  }
+
+  duration ambush_time() const { return plan_.length / 10; }
+
+  /// Injects `next` right after the next log record of any node, or at `deadline`.
+  void lie_in_wait(fault next, duration deadline) {
+    const auto interval = std::max<duration>(500us, plan_.distance / 2);
+    world().after(interval, [this, next, deadline, interval]() mutable {
+      const auto& last = world().timeline().entries().back();
+      const bool is_new =
+          cluster_.machines.contains(last.node) && last.time + interval >= world().now();
+      if (!is_new && world().now() < deadline) return lie_in_wait(next, deadline);
+      if (is_new && !next.nodes.empty()) next.nodes.front() = last.node;
+      inject(next);
+    });
+  }
+
+  /// Returns true if the peers remember each node's newest state, and tell a node that was rolled
+  /// back.
+  bool detects_rollbacks() const {
+    using enum fault_kind;
+    constexpr std::array harmless{disk_rollback, slow_disk,  duplicate,
+                                  reorder,       clock_jump, full_memory};
+    return plan_.commands.empty() &&
+           std::ranges::count(plan_.faults, disk_rollback, &fault::kind) == 1 &&
+           std::ranges::all_of(plan_.faults, [&](const fault& each) {
+             return std::ranges::count(harmless, each.kind) > 0;
+           });
+  }
+
   void inject(fault next) {
     sim::random_stream random{static_cast<std::uint64_t>(std::exchange(next.at, {}).count())};
     for (auto& each : next.nodes) each = resolve(each, random);
     auto& damage = cluster_.damage;
+    // A node that gets the files of the other kind of node asks the operator to empty its
+    // directory.
+    if (next.kind == fault_kind::clone && (is_witness(next.nodes[0]) || is_witness(next.nodes[1])))
+      next = {{}, next.lasts, fault_kind::replace, {next.nodes[1]}};
     // A log that cannot be read counts as lost.
     if (next.kind == fault_kind::fail_reads || next.kind == fault_kind::flip_bits) {
       next.nodes.resize(1);
       if (!cluster_.try_lose_disk(next.nodes[0], next.lasts)) return;
     }
-    damage.has_lost_commits |= next.kind == fault_kind::disk_rollback;
+    damage.has_lost_commits |= next.kind == fault_kind::disk_rollback && !detects_rollbacks();
     if (next.kind == fault_kind::clock_drift)
       damage.drift_ppm = std::max(damage.drift_ppm, 2 * std::abs(next.amount));
     damage.faults.insert(next.kind);
@@ -155,12 +225,26 @@ class trial {
     world().heal_all();
     for (const auto& name : world().nodes()) limit_memory(world().node(name), std::nullopt);
     await_outcomes();
+    if (cluster_.ever("shop", [](const auto& each) {
+          return each.replication != replication_pattern::leader_follower;
+        }))
+      skip_past_clock_jumps(cluster_);
+  }
+
+  /// A timer that was set while the clocks were ahead is not due for hours, unless a leader keeps
+  /// the time.
+  void skip_past_clock_jumps(deployment& target) {
+    for (const auto& each : plan_.faults)
+      if (each.kind == fault_kind::clock_jump && each.amount > 0)
+        for (const auto& name : target.world().nodes())
+          target.world().node(name).clock().jump(
+              std::chrono::milliseconds{static_cast<std::int64_t>(each.amount)});
   }
 
   void check_truth() {
     const auto& timeouts = cluster_.config().timing;
     cluster_.await([this] { return find_background_work(cluster_); },
-                   std::min(backlog(), patience_of(cluster_)));
+                   std::min(backlog(), timeout_of(cluster_)));
     // A busy node counts as failed only after the stall timeout.
     const bool is_busy = std::ranges::any_of(world().nodes(), [this](const auto& name) {
       return world().node(name).paused() && world().node(name).last_busy_heartbeat();
@@ -193,7 +277,7 @@ class trial {
       if (auto& node = world().node(watch.node);
           node.running() && node.start_count() == watch.start_count)
         node.call([&] { watch.handle.cancel(); });
-    require("leftovers", find_leftover(cluster_, patience_of(cluster_)));
+    require("leftovers", find_leftover(cluster_, timeout_of(cluster_)));
   }
 
   void check_restore(const stored_backup& backup) {
@@ -202,9 +286,9 @@ class trial {
     cluster_operator admin{restored_.emplace(target)};
     require_soon(
         *restored_, "start", [this] { return find_unready_node(*restored_); },
-        patience_of(cluster_));
+        timeout_of(cluster_));
     require("restore", admin.restore(backup));
-    restored_->damage.faults = cluster_.damage.faults;
+    skip_past_clock_jumps(*restored_);
     require_progress(*restored_, admin, "restore", backlog());
     require("restore", audit_tallies(record_, cluster_, *restored_, backup.started_at));
   }
@@ -232,6 +316,7 @@ trial_result run_trial(const scenario& plan) {
     result.finding = error.what();
   }
   if (!running) return result;
+  if (running->is_void()) result.finding.clear();
   result.coverage = running->world().coverage();
   if (!result.finding.empty()) result.timeline = running->timeline();
   return result;

@@ -23,6 +23,7 @@ struct Marks { marks @0 :List(UInt64) $Merge.set; }
 struct Deliver { mark @0 :UInt64; }
 struct Ask { job @0 :Job; }
 struct Charge { job @0 :Job; }
+struct Cancel { id @0 :UInt64; }
 struct Due { id @0 :UInt64; atMillis @1 :Int64; }
 
 struct Start {

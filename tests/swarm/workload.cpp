@@ -73,8 +73,8 @@ names workload::kinds(const cluster_config& config) {
 }
 
 names workload::habits() {
-  return {"rejections", "exceptions", "slow_handlers", "retries",
-          "levels",     "sessions",   "large_values",  "hot_key"};
+  return {"rejections", "exceptions",   "slow_handlers", "retries",    "levels",
+          "sessions",   "large_values", "hot_key",       "read_backs", "aimed"};
 }
 
 workload::workload(deployment& cluster, const scenario& plan, client_record& record)
@@ -88,11 +88,22 @@ void workload::start_load() {
   const auto total = plan_.length * plan_.load * plan_.file.nodes.size();
   const auto mean = std::chrono::duration_cast<duration>(total / std::max(plan_.requests, 1));
   for (int sent = 0; sent < plan_.requests; sent += plan_.burst)
-    cluster_.world().after(random_.between(0s, plan_.length), [=, this] {
+    cluster_.world().after(draw_arrival(), [this, longest, mean] {
       for (int i = 0; i < std::min(plan_.burst, plan_.requests); ++i)
         send_one(random_.between(
             0s, shows("slow_handlers", 0.005) ? longest : std::min(2 * mean, longest)));
     });
+}
+
+/// Aims at the moments just before and after a fault, where a uniform load has few requests.
+duration workload::draw_arrival() {
+  if (plan_.faults.empty() || !shows("aimed", 0.8)) return random_.between(0s, plan_.length);
+  const auto target = one_of(random_, plan_.faults);
+  const auto moment =
+      target.at +
+      (target.at + target.lasts < plan_.length && random_.bernoulli(0.3) ? target.lasts : 0s);
+  const auto spread = plan_.length / (1 << random_.between(4, 13));
+  return std::clamp<duration>(moment + random_.between(0s, spread) - spread / 2, 0s, plan_.length);
 }
 
 void workload::send_one(duration handler_time) {
@@ -164,7 +175,7 @@ void workload::fill_start(Start::Builder start, const request& next) {
                : name == "effects" ? Start::Way::EFFECT
                                    : Start::Way::MESSAGE);
   start.setDelayMillis(one_of<std::uint32_t>(random_, {0, 10, 300, 2000}));
-  record_.jobs[next.id].fails = is_deferred && next.ending != Job::Ending::SUCCEED;
+  record_.jobs[next.id].ending = start.getBackground().getEnding();
 }
 
 std::string workload::tally_key(const std::string& service) {
@@ -194,10 +205,11 @@ void workload::track_job(const request& sent, const call_result<Reply>& call) {
   auto& job = record_.jobs[sent.id];
   job.kind = sent.of->name;
   job.acknowledge = sent.acknowledge;
-  job.story =
-      fmt::format("job {} at {} from {:.6f}", sent.id, sent.node, cluster_.world().now() / 1.0s);
+  job.story +=
+      fmt::format(" job {} at {} from {:.6f}", sent.id, sent.node, cluster_.world().now() / 1.0s);
   track(sent, call, [this, &job](const call_result<Reply>& ended) {
-    job.outcome = ended.accepted() ? outcome_kind::done : *ended.outcome();
+    if (job.outcome != outcome_kind::done && !ended.rejected())
+      job.outcome = ended.accepted() ? outcome_kind::done : *ended.outcome();
     job.story += fmt::format(" to {:.6f} {}", cluster_.world().now() / 1.0s, ended.error_message());
   });
 }
@@ -206,8 +218,28 @@ void workload::track_job(const request& sent, const call_result<Reply>& call) {
 
 void workload::send_tally(request next) {
   const auto key = tally_key(next.of->group);
+  send_tally_to(key, random_.bernoulli(0.4), std::move(next));
+}
+
+/// Calls `send` with `next` at another random node, after `delay`.
+void workload::send_later(duration delay, request next,
+                          const std::function<void(const request&)>& send) {
+  ++record_.pending;
+  cluster_.world().after(delay, [this, next, send]() mutable {
+    --record_.pending;
+    const auto nodes = cluster_.reachable();
+    if (nodes.empty()) return;
+    next.node = one_of(random_, nodes);
+    send(next);
+  });
+}
+
+duration workload::draw_retry_delay() {
+  return random_.between(0s, plan_.length / (1 << random_.between(2, 14)));
+}
+
+void workload::send_tally_to(const std::string& key, bool is_read, request next) {
   auto& history = record_.tallies[{next.of->group, key}];
-  const bool is_read = random_.bernoulli(0.4);
   draw_levels(next, *cluster_.config().find_service(next.of->group), is_read);
   tally_operation started{{},
                           is_read ? std::nullopt : std::optional{history.next_digit()},
@@ -222,13 +254,8 @@ void workload::send_tally(request next) {
   }
   if (!is_read && shows("retries", 0.3)) {
     next.options.idempotency_key = next.id;
-    const auto patience = random_.between(0s, plan_.length / (1 << random_.between(2, 14)));
-    cluster_.world().after(patience, [=, this]() mutable {
-      const auto nodes = cluster_.reachable();
-      if (nodes.empty()) return;
-      next.node = one_of(random_, nodes);
-      attempt_tally(next, key, started);
-    });
+    send_later(draw_retry_delay(), next,
+               [this, key, started](const request& retry) { attempt_tally(retry, key, started); });
   }
   attempt_tally(next, key, started);
 }
@@ -237,7 +264,7 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
   started.node = next.node;
   started.invoked_at = cluster_.world().now();
   auto& op = record_.tallies[{next.of->group, key}].add(std::move(started));
-  const auto finish = [this, &op](const auto& ended) {
+  const auto finish = [this, &op, next, key](const auto& ended) {
     op.completed_at = cluster_.world().now();
     op.outcome = *ended.outcome();
     op.error = ended.error_message();
@@ -245,6 +272,9 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
     op.value = number_in(ended.reply());
     op.index = ended.index();
     op.session_token = ended.session_token();
+    if (shows("read_backs", 0.3))
+      send_later(1us, {next.of, ++last_id_, {}, {}},
+                 [this, key](const request& read) { send_tally_to(key, true, read); });
   };
   auto& client = cluster_.client(next.node);
   const auto amount = tally_history::amount_of(op.digit.value_or(0));
@@ -317,9 +347,22 @@ void workload::send_pipeline(request next) {
 
 void workload::send_background(request next) {
   draw_levels(next, *cluster_.config().find_service("shop"), false);
+  const auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+  fill_start(body->initRoot<Start>(), next);
+  const auto attempt = [this, body](const request& sent) {
+    attempt_background(sent, body->getRoot<Start>());
+  };
+  if (shows("retries", 0.3)) {
+    next.options.idempotency_key = next.id;
+    send_later(draw_retry_delay(), next, attempt);
+  }
+  attempt(next);
+}
+
+void workload::attempt_background(const request& next, Start::Reader start) {
   auto& client = cluster_.client(next.node);
   const auto key = std::to_string(plan_.has_habit("hot_key") ? 0 : next.id % 8);
-  const auto fill = [&](auto out) { fill_start(out.initStart(), next); };
+  const auto fill = [&](auto out) { out.setStart(start); };
   if (next.of->name == "late_replies")
     track_job(next, client.call<Await>(ref<board>{key}, fill, next.options));
   else if (next.of->name == "fan_outs")
@@ -327,8 +370,7 @@ void workload::send_background(request next) {
   else if (next.of->name == "steps")
     track_job(next, client.call<Await>(ref<saga>{std::to_string(next.id)}, fill, next.options));
   else
-    track_job(next, client.call<Start>(
-                        ref<courier>{key}, [&](auto out) { fill_start(out, next); }, next.options));
+    track_job(next, client.call<Publish>(ref<courier>{key}, fill, next.options));
 }
 
 void workload::send_watch(request next) {

@@ -15,8 +15,8 @@ namespace understudy::swarm {
 struct recorded_job {
   std::string kind;  ///< One of workload::kinds().
   acknowledgement acknowledge = acknowledgement::quorum;
-  bool fails = false;  ///< True if the background work is meant to fail.
-  outcome_kind outcome = outcome_kind::unknown;
+  Job::Ending ending = Job::Ending::SUCCEED;      ///< That of the background work.
+  outcome_kind outcome = outcome_kind::rejected;  ///< The best outcome of any attempt.
   std::string story = {};  ///< The node, the time and the error, for a report.
 };
 
@@ -68,6 +68,8 @@ class workload {
   static const std::vector<kind>& table();
 
   bool shows(std::string_view habit, double probability);
+  duration draw_arrival();
+  duration draw_retry_delay();
   void draw_levels(request& next, const service_config& service, bool is_read);
   void fill_job(Job::Builder job, const request& next, bool may_pad = false);
   void fill_start(Start::Builder start, const request& next);
@@ -78,11 +80,14 @@ class workload {
   template <class Reply>
   void track_job(const request& sent, const call_result<Reply>& call);
 
+  void send_later(duration delay, request next, const std::function<void(const request&)>& send);
   void send_tally(request next);
+  void send_tally_to(const std::string& key, bool is_read, request next);
   void attempt_tally(const request& next, const std::string& key, tally_operation started);
   void send_register(request next);
   void send_pipeline(request next);
   void send_background(request next);
+  void attempt_background(const request& next, Start::Reader start);
   void send_watch(request next);
   void send_unreplicated(request next);
 

@@ -1,0 +1,153 @@
+// The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
+// so each plan is written out, and runs with a few seeds for the timing.
+#include "tests/swarm/trial.hpp"
+
+#include <gtest/gtest.h>
+
+namespace understudy::swarm {
+namespace {
+
+/// Returns a plan without work, faults or commands. Each letter of `nodes` is a node.
+scenario plan_for(std::string_view nodes, std::map<std::string, cluster_file::table> tables) {
+  scenario plan;
+  plan.file.shared = std::move(tables);
+  plan.file.shared["cluster"]["name"] = "'simulated'";
+  plan.file.shared["log"]["segment_bytes"] = "262144";
+  for (const auto each : nodes) plan.file.add_node({each});
+  plan.length = 3s;
+  plan.requests = 200;
+  return plan;
+}
+
+void expect_no_finding(scenario plan, std::uint64_t seeds = 3) {
+  for (plan.seed = 1; plan.seed <= seeds; ++plan.seed) {
+    for (auto& each : plan.commands) ++each.seed;
+    ASSERT_EQ(run_trial(plan).finding, "") << "seed " << plan.seed << "\n" << to_string(plan);
+  }
+}
+
+TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
+  auto plan = plan_for("ab", {{"service.shop", {}}, {"service.echo", {{"replication", "'none'"}}}});
+  plan.habits = {"rejections", "exceptions", "slow_handlers"};
+  plan.requests = 0;
+  for (const auto* work : {"tallies", "stateless"}) {
+    plan.work = {work};
+    expect_no_finding(plan, 10);
+  }
+}
+
+TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {
+  auto plan = plan_for(
+      "abc",
+      {{"service.kv", {}}, {"singleton.desk", {}}, {"timing", {{"request_timeout_ms", "15000"}}}});
+  plan.work = {"singleton"};
+  plan.habits = {"slow_handlers"};
+  expect_no_finding(plan);
+}
+
+TEST(Findings, ARestartedRouterIgnoresTheRepliesToItsPredecessor) {
+  auto plan = plan_for("ab", {{"service.kv", {}}, {"service.echo", {{"replication", "'none'"}}}});
+  plan.work = {"stateless"};
+  plan.habits = {"rejections"};
+  plan.load = 3;
+  for (auto at = 300ms; at < 3s; at += 300ms)
+    plan.faults.push_back({at, 1ms, fault_kind::kill, {"a"}});
+  expect_no_finding(plan, 5);
+}
+
+TEST(Findings, NodesThatAFileGainsBeforeTheFirstViewBecomeMembers) {
+  for (const auto* nodes : {"a", "abc"}) {
+    auto plan = plan_for(nodes, {{"service.kv", {}}});
+    plan.work = {"kv_tallies"};
+    plan.starts_early = true;
+    plan.commands = {{50ms, "grow_file", 0}};
+    expect_no_finding(plan);
+  }
+}
+
+TEST(Findings, AServiceThatAnUpgradeAddsStartsOnlyOnItsAssignedNodes) {
+  auto plan = plan_for("ab", {{"service.kv", {}}});
+  for (auto& each : plan.file.nodes) each.second["host"] = "'h1'";
+  plan.commands = {{0s, "upgrade", 0}};
+  expect_no_finding(plan);
+}
+
+TEST(Findings, ALogWithSeveralWritersThatIsSyncedAtIntervalsSurvivesAPowerFailure) {
+  for (const auto* pattern : {"'leader-leader'", "'leaderless'"}) {
+    auto plan = plan_for(
+        "a",
+        {{"service.kv",
+          {{"replication", pattern}, {"durability", "'interval'"}, {"sync_interval_ms", "2000"}}}});
+    plan.work = {"kv_tallies"};
+    plan.faults = {{1s, 10ms, fault_kind::crash, {"a"}}, {2s, 10ms, fault_kind::crash, {"a"}}};
+    expect_no_finding(plan);
+  }
+}
+
+TEST(Findings, AGroupThatIsSyncedAtIntervalsSurvivesAPowerFailureInItsFirstStart) {
+  auto plan =
+      plan_for("abc", {{"service.kv", {{"durability", "'interval'"}, {"partitions", "4"}}}});
+  plan.starts_early = true;
+  for (auto at = 2ms; at <= 10ms; at += 2ms) {
+    plan.faults = {{at, 10ms, fault_kind::crash, {"a", "b", "c"}}};
+    expect_no_finding(plan);
+  }
+}
+
+TEST(Findings, ARestoredLeaderDoesNotStopTheRemovalOfANode) {
+  auto plan = plan_for("abc", {{"service.kv", {{"replication", "'leader-leader'"}}}});
+  plan.work = {"kv_tallies"};
+  plan.faults = {{0s, 1s, fault_kind::restore_backup, {"b"}}};
+  plan.commands = {{2s, "remove", 0}};
+  expect_no_finding(plan, 6);
+}
+
+TEST(Findings, ASessionTokenCoversConcurrentWritesToTheSameRecord) {
+  auto plan = plan_for("abc", {{"service.kv", {{"replication", "'leader-leader'"}}}});
+  plan.work = {"kv_tallies"};
+  plan.habits = {"sessions", "hot_key"};
+  plan.requests = 2000;
+  plan.distance = 10ms;
+  expect_no_finding(plan);
+}
+
+TEST(Findings, AWitnessThatHasLostAQuiescentLeaderWakesIt) {
+  auto plan = plan_for("abc", {{"service.kv", {{"partitions", "6"}, {"witnesses", "['a']"}}}});
+  plan.faults = {{2s, 270ms, fault_kind::cut_one_way, {"b", "a"}}};
+  expect_no_finding(plan);
+}
+
+TEST(Findings, TheMetadataGroupMovesWithLongHeartbeats) {
+  auto plan = plan_for("ab", {{"service.kv", {}},
+                              {"cluster", {{"profile", "'wan'"}}},
+                              {"timing", {{"leader_heartbeat_ms", "1000"}}}});
+  plan.commands = {{1s, "remove", 0}};
+  expect_no_finding(plan, 6);
+}
+
+TEST(Findings, ASoleNodeStoresItsViewOnceItsDiskWorksAgain) {
+  auto plan = plan_for("a", {{"service.kv", {}}});
+  plan.faults = {{0s, 3s, fault_kind::fail_syncs, {"a"}, 0.3}};
+  plan.commands = {{1s, "users", 0}};
+  expect_no_finding(plan, 20);
+}
+
+TEST(Findings, RecoverStartsASingletonWhoseFirstStartHasLostAGranter) {
+  auto plan = plan_for("abcde", {{"service.kv", {}}, {"singleton.desk", {}}});
+  plan.starts_early = true;
+  plan.commands = {{450ms, "recover", 0}};
+  expect_no_finding(plan, 12);
+}
+
+TEST(Findings, TheSignalsFollowLinksThatFailInOneDirection) {
+  for (const auto* pattern : {"'leader-follower'", "'leader-leader'", "'leaderless'"})
+    for (const auto* nodes : {"ab", "abc"}) {
+      auto plan = plan_for(
+          nodes, {{"service.kv", {{"replication", pattern}, {"acknowledge", "'quorum'"}}}});
+      plan.faults = {{0s, lasting, fault_kind::partition_one_way, {"b"}}};
+      expect_no_finding(plan, 1);
+    }
+}
+
+}  // namespace
+}  // namespace understudy::swarm

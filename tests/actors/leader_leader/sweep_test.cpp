@@ -15,24 +15,7 @@ cluster_options under(intensity how, std::map<fault_kind, std::uint32_t> weights
   return options;
 }
 
-TEST(LeaderLeaderSweep, AcknowledgedWritesSurviveFaultsThatPreserveDisks) {
-  const std::map<fault_kind, std::uint32_t> disks_stay{{fault_kind::replace, 0},
-                                                       {fault_kind::restore_backup, 0},
-                                                       {fault_kind::disk_rollback, 0},
-                                                       {fault_kind::clone, 0}};
-  sweep(under(intensity::rough, disks_stay), test::soak_seeds(40), [](const cluster_options& how) {
-    simulated_cluster cluster{how, counter_service};
-    writers clients{cluster};
-    cluster.run_safety_phase();
-    clients.end();
-    cluster.run_liveness_phase();
-    if (!all_lead(cluster)) cluster.world().fail("a node does not serve after healing");
-    cluster.advance(6s);  // Lets the requests in flight complete or time out.
-    EXPECT_TRUE(agree(cluster));
-    clients.expect_all_at("a");
-  });
-}
-
+// Unlike the swarm, destroys any number of disks.
 TEST(LeaderLeaderSweep, ReplicasConvergeAfterAnyFault) {
   for (const auto how : {intensity::rough, intensity::brutal})
     sweep(under(how, {}), test::soak_seeds(60), [](const cluster_options& with) {

@@ -82,11 +82,8 @@ TEST_P(SingletonSweep, IsSafeUnderFaultsAndReportsCorrectOutcomes) {
 
 INSTANTIATE_TEST_SUITE_P(
     Sweep, SingletonSweep,
-    ::testing::Values(
-        sweep{"LeaseThreeRough", 120, true, {"a", "b", "c"}, intensity::rough},
-        sweep{"LeaseThreeBrutal", 200, true, {"a", "b", "c"}, intensity::brutal},
-        sweep{"LeaseFiveBrutal", 60, true, {"a", "b", "c", "d", "e"}, intensity::brutal},
-        sweep{"HeartbeatTwoBrutal", 60, false, {"a", "b"}, intensity::brutal}),
+    ::testing::Values(sweep{"LeaseThreeBrutal", 200, true, {"a", "b", "c"}, intensity::brutal},
+                      sweep{"HeartbeatTwoBrutal", 60, false, {"a", "b"}, intensity::brutal}),
     [](const auto& params) { return params.param.name; });
 
 }  // namespace

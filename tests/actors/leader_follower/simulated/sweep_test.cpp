@@ -1,6 +1,7 @@
 // Seed sweeps over a simulated leader-follower cluster, which check safety under random faults and
 // liveness after healing. UNDERSTUDY_SEED sets the first seed, and UNDERSTUDY_SEEDS the number of
-// seeds per sweep.
+// seeds per sweep. The swarm covers plain mixes of faults. These sweeps aim at narrow windows, or
+// check what the swarm does not, such as the loss journal.
 #include <understudy/testing.hpp>
 
 #include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
@@ -150,8 +151,7 @@ cluster_options with_partitions(cluster_options how, std::uint32_t partitions) {
 std::vector<sweep_kind> kinds_of_partitions() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
-  return {{"ThreeStormPartitions", 15, with_partitions(lossy(3), 4), tiny_snapshots()},
-          {"ThreeStormAsyncPartitions", 20, with_partitions(without_disk_loss(stormy(3)), 4),
+  return {{"ThreeStormAsyncPartitions", 20, with_partitions(without_disk_loss(stormy(3)), 4),
            tiny_snapshots(), async},
           {"ThreeDeposedLeasePartitions", 15, with_partitions(deposing(3), 8), small_segments(),
            lease}};
@@ -160,8 +160,7 @@ std::vector<sweep_kind> kinds_of_partitions() {
 std::vector<sweep_kind> kinds_of_witnesses() {
   const acknowledge_policy async{.mode = acknowledgement::async};
   const acknowledge_policy lease{.read_lease = true};
-  return {{"ThreeStormWitness", 30, with_witnesses(stormy(3), 1), tiny_snapshots(), {}, {}, true},
-          {"ThreeStormWitnessAsync", 20, with_witnesses(without_disk_loss(stormy(3)), 1),
+  return {{"ThreeStormWitnessAsync", 20, with_witnesses(without_disk_loss(stormy(3)), 1),
            small_segments(), async},
           {"FiveStormWitnessReads",
            20,
@@ -180,19 +179,7 @@ std::vector<sweep_kind> kinds_of_reads() {
   const acknowledge_policy lease{.read_lease = true};
   const acknowledge_policy lease_of_bad_clocks{.read_lease = true, .clock_drift_ppm = 50'000};
   return {
-      {"ThreeStormReads", 20, stormy(3), tiny_snapshots(), {}, {}, false, false, false, true},
-      {"FiveBrutalReads",
-       15,
-       {.nodes = 5, .fault_intensity = intensity::brutal},
-       small_segments(),
-       {},
-       {},
-       false,
-       false,
-       false,
-       true},
       {"ThreeDeposedReads", 20, deposing(3), small_segments(), {}, {}, false, true, false, true},
-      {"ThreeStormLease", 20, stormy(3), tiny_snapshots(), lease},
       {"ThreeStormLeaseTransfers", 20, stormy(3), small_segments(), lease, {}, true},
       {"ThreeDeposedLease", 20, deposing(3), small_segments(), lease, {}, false, true},
       {"FiveBrutalLease",
@@ -210,31 +197,18 @@ std::vector<sweep_kind> kinds_of_reads() {
 std::vector<sweep_kind> kinds_of_faults() {
   using mode = acknowledgement;
   const acknowledge_policy async{.mode = acknowledgement::async};
-  const acknowledge_policy all{.mode = acknowledgement::all, .in_sync_lag = 300ms};
   const std::vector<mode> mixed{mode::async, mode::async, mode::quorum, mode::all};
   return {
-      {"ThreeCalm", 10, {.nodes = 3, .fault_intensity = intensity::calm}, small_segments()},
-      {"ThreeRough", 20, {.nodes = 3, .fault_intensity = intensity::rough}, small_segments()},
       {"FiveBrutal", 20, {.nodes = 5, .fault_intensity = intensity::brutal}, small_segments()},
       {"ThreeStorm", 20, stormy(3), small_segments()},
-      {"ThreeStormTight", 20, stormy(3), tight()},
-      {"FiveStorm", 15, stormy(5), tight()},
-      {"ThreeStormTransfers", 20, stormy(3), small_segments(), {}, {}, true},
       {"ThreeDeposed", 20, deposing(3), small_segments(), {}, {}, false, true},
       {"ThreeBlackouts", 20, blacking_out(3), small_segments(), {}, {}, false, true},
       {"ThreeStormSnapshots", 30, stormy(3), tiny_snapshots()},
-      {"ThreeLoseDisks", 30, lossy(3), tiny_snapshots()},
-      {"FiveLoseDisks", 20, lossy(5), tiny_snapshots()},
       {"ThreeLoseDisksLarge", 20, holding_large(lossy(3)), tight()},
       {"ThreeStormAsync", 30, without_disk_loss(stormy(3)), small_segments(), async},
       {"FiveStormAsync", 20, without_disk_loss(stormy(5)), small_segments(), async},
       {"ThreeStormAsyncSnapshots", 60, without_disk_loss(stormy(3)), tiny_snapshots(), async},
       {"ThreeStormMixed", 20, without_disk_loss(stormy(3)), small_segments(), async, mixed},
-      {"ThreeStormAll", 20, stormy(3), small_segments(), all},
-      {"ThreeStormInterval", 30, without_disk_loss(stormy(3)),
-       synced_at_intervals(small_segments())},
-      {"FiveStormInterval", 20, without_disk_loss(stormy(5)),
-       synced_at_intervals(small_segments())},
       {"ThreeStormAsyncInterval", 20, without_disk_loss(stormy(3)),
        synced_at_intervals(small_segments()), async},
       {"ThreePowerlessInterval", 30, with_power_losses(3), synced_at_intervals(tiny_snapshots())},
@@ -281,21 +255,6 @@ std::vector<read_policy> stale_reads() {
 
 class Sweep : public ::testing::TestWithParam<sweep_kind> {
  protected:
-  /// Returns true for coverage points that sweeps need not reach. Scripted tests cover these
-  /// corrupted files and rare interleavings (catch_up_sim_test.cpp, follower_test.cpp,
-  /// conf_change_sim_test.cpp).
-  static bool need_not_be_reached(coverage_point branch) {
-    return branch == coverage_point::snapshot_corrupted ||
-           branch == coverage_point::data_corrupted ||
-           branch == coverage_point::snapshot_rejected ||
-           branch == coverage_point::snapshot_without_log ||
-           branch == coverage_point::snapshot_obsolete ||
-           branch == coverage_point::reply_from_lost_disk ||
-           branch == coverage_point::conf_change_reverted ||
-           branch == coverage_point::witness_directory_mismatch ||
-           branch == coverage_point::committed_log_diverged;
-  }
-
   static bool keeps_disks(const fault_plan& plan) {
     return std::ranges::none_of(plan.faults, [](const fault& f) {
       return f.kind == fault_kind::replace || f.kind == fault_kind::restore_backup ||
@@ -309,22 +268,16 @@ class Sweep : public ::testing::TestWithParam<sweep_kind> {
       cluster.sim().fail(leader + " is not the leader 40 s after healing");
   }
 
-  /// Checks that the sweeps together reached every coverage point. Skipped unless all sweeps ran
+  /// Checks that the sweeps together had something to compare. Skipped unless all sweeps ran
   /// all their seeds, as in a soak.
   static void TearDownTestSuite() {
     if (swept_ != kinds().size()) return;
-    for (std::size_t i = 0; i < coverage_point_count; ++i) {
-      const auto branch = static_cast<coverage_point>(i);
-      if (need_not_be_reached(branch)) continue;
-      EXPECT_GT(reached_.count(branch), 0u) << "no sweep took the branch " << to_string(branch);
-    }
     EXPECT_GT(truncated_, 0u) << "no run compared a loss journal with truncated entries";
     EXPECT_GT(truncated_in_partitions_, 0u)
         << "no partitioned run compared a loss journal with truncated entries";
     EXPECT_GT(kept_all_, 0u) << "no run survived a power loss with all acknowledged writes";
   }
 
-  static inline coverage_counts reached_;
   /// Runs in which power was lost but no acknowledged write could be lost.
   static inline std::uint64_t kept_all_ = 0;
   /// Truncated entries that were compared with loss journals.
@@ -358,7 +311,6 @@ TEST_P(Sweep, IsSafeUnderFaultsAndLiveAfterHealing) {
     (kind.how.partitions > 1 ? truncated_in_partitions_ : truncated_) +=
         cluster.truncations().truncated_count();
     const auto& seen = cluster.sim().coverage();
-    reached_ += seen;
     if (seen.count(coverage_point::power_lost) > 0 && !cluster.majority_lost_power()) ++kept_all_;
     ++runs;
   });

@@ -229,7 +229,7 @@ class controller final : public node_actor {
       const auto& report = each.second;
       const auto* row = state_->view.find_assignment(report.group, report.partition);
       return row == nullptr || row->version != report.assignment_version ||
-             !row->involves(report.node);
+             !row->involves(report.node) || state_->view.is_dropped(report.group);
     });
     for (auto& each : std::exchange(applied_, {})) {
       reply(each);

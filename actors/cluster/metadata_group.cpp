@@ -1,6 +1,7 @@
 #include "actors/cluster/metadata_group.hpp"
 
 #include "actors/cluster/configured_view.hpp"
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 
@@ -74,6 +75,8 @@ node_ptr replica_context(const node_context& node) {
 status publish_first_view(const node_context& node, const cluster_config& config,
                           const shared_bytes& schemas) {
   auto stored = load_view(*node.ports.disk);
+  // An earlier read of the file, for the node's links, may have failed.
+  if (stored && node.settings) node.settings->follow(*stored);
   if (stored) node.views->publish(std::move(*stored));
   if (!stored && stored.error().code == errc::corrupted)
     return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +

@@ -20,19 +20,29 @@ using partition_reports = std::vector<std::optional<replica_report>>;
 /// A replica counts as lagging if the oldest entry that the replica lacks has this age.
 constexpr std::uint64_t lagging_ms = 5000;
 
-/// Returns the replicas that a request with the service's default levels needs.
-service_layout::quorum replicas_needed(const service_config& service) {
+std::size_t size_of(service_layout::quorum level, std::size_t voters) {
+  using enum service_layout::quorum;
+  return level == one ? 1 : level == majority ? voters / 2 + 1 : voters;
+}
+
+/// With leader-leader, `all` waits only for the reachable nodes.
+service_layout::quorum default_write_quorum(const service_config& service) {
+  using enum service_layout::quorum;
+  if (service.acknowledge == acknowledgement::async) return one;
+  return service.acknowledge == acknowledgement::all &&
+                 service.replication == replication_pattern::leaderless
+             ? all
+             : majority;
+}
+
+service_layout::quorum default_read_quorum(const service_config& service) {
+  using enum service_layout::quorum;
   using reads = read_policy::kind;
-  using quorum = service_layout::quorum;
-  const auto writes =
-      service.acknowledge == acknowledgement::async ? quorum::one : quorum::majority;
-  // With leader-leader, `all` waits only for the reachable nodes, and reads are local.
-  if (service.replication == replication_pattern::leader_leader) return writes;
-  if (service.acknowledge == acknowledgement::all || service.reads.mode == reads::all)
-    return quorum::all;
-  const bool reads_locally = service.reads.mode == reads::local ||
-                             (service.reads.mode == reads::configured && writes == quorum::one);
-  return reads_locally ? writes : quorum::majority;
+  if (service.replication == replication_pattern::leader_leader ||
+      service.reads.mode == reads::local ||
+      (service.reads.mode == reads::configured && service.acknowledge == acknowledgement::async))
+    return one;
+  return service.reads.mode == reads::all ? all : majority;
 }
 
 service_layout layout_of_service(const service_config& service) {
@@ -43,7 +53,8 @@ service_layout layout_of_service(const service_config& service) {
     case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
     case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
   }
-  layout.needs = replicas_needed(service);
+  layout.reads_need = default_read_quorum(service);
+  layout.needs = std::max(layout.reads_need, default_write_quorum(service));
   return layout;
 }
 
@@ -296,17 +307,19 @@ class partition_assessor {
     return true;
   }
 
-  /// Returns true if some voter has links in both directions to a quorum. Unlike a Raft leader, a
-  /// replica with several writers keeps its role without such links.
+  /// Returns true if some voter has the links that requests need. Unlike a Raft leader, a replica
+  /// with several writers keeps its role without them.
   bool has_linked_quorum() const {
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (!is_voter_[i] || !is_reachable(i)) continue;
-      std::size_t linked = 1;
-      for (std::size_t j = 0; j < nodes_.size() && linked < health_.needed; ++j)
-        linked += j != i && is_voter_[j] && is_reachable(j) && hears(i, j) && hears(j, i);
-      if (linked >= health_.needed) return true;
-    }
-    return false;
+    std::vector<node_id> voters;
+    std::map<node_id, std::size_t> positions;
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (is_voter_[i]) positions[voters.emplace_back(node_id_of(nodes_[i].name))] = i;
+    return std::ranges::any_of(voters, [&](node_id executor) {
+      return is_reachable(positions[executor]) &&
+             service_.is_linked_to_quorum(executor, voters, [&](node_id x, node_id y) {
+               return is_reachable(positions[y]) && hears(positions[x], positions[y]);
+             });
+    });
   }
 
   /// Returns true if some reachable node executes the partition's requests.
@@ -375,6 +388,28 @@ void add_members_without_replicas(const cluster_layout& layout, std::vector<node
 }
 
 }  // namespace
+
+std::size_t service_layout::quorum_of(std::size_t voters) const {
+  const bool is_elected = type == kind::leader_follower || (has_holder() && uses_lease);
+  return size_of(is_elected ? quorum::majority : needs, voters);
+}
+
+bool service_layout::is_linked_to_quorum(node_id executor, const std::vector<node_id>& voters,
+                                         const std::function<bool(node_id, node_id)>& hears) const {
+  std::vector reached{executor};
+  for (std::size_t i = 0; i < reached.size(); ++i)
+    for (const auto each : voters)
+      if (std::ranges::count(reached, each) == 0 && hears(each, reached[i]) &&
+          hears(reached[i], each))
+        reached.push_back(each);
+  std::size_t readers = 0, writers = 0;
+  for (const auto each : voters) {
+    if (each != executor && !hears(executor, each)) continue;
+    readers += each == executor || hears(each, executor);
+    writers += std::ranges::count(reached, each) > 0;
+  }
+  return readers >= size_of(reads_need, voters.size()) && writers >= quorum_of(voters.size());
+}
 
 void cluster_layout::adopt(view_ptr next) {
   if (next->nodes.empty()) return;

@@ -11,6 +11,7 @@
 #include "runtime/cluster/cluster_view.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,16 +33,20 @@ struct service_layout {
   std::uint32_t partitions = 1;
   /// Leader-leader and leaderless: the replicas that a request with the default levels needs.
   quorum needs = quorum::one;
+  /// Leaderless: the part of `needs` that is the read quorum.
+  quorum reads_need = quorum::one;
   /// Singletons and virtual addresses: true if the holder needs a lease from a majority.
   bool uses_lease = true;
 
   /// Returns true for a singleton or a group of virtual addresses, which one node holds at a time.
   bool has_holder() const { return type == kind::singleton || type == kind::address; }
   /// Returns the number of the `voters` of a partition that must work for lasting service.
-  std::size_t quorum_of(std::size_t voters) const {
-    if (type == kind::leader_follower || (has_holder() && uses_lease)) return voters / 2 + 1;
-    return needs == quorum::one ? 1 : needs == quorum::majority ? voters / 2 + 1 : voters;
-  }
+  std::size_t quorum_of(std::size_t voters) const;
+  /// Leader-leader and leaderless: returns true if the links let `executor` serve requests with the
+  /// default levels. `hears(x, y)` says whether the frames of y arrive at x. A read quorum needs
+  /// direct links. Other replicas relay a write, so only its acknowledgement needs a direct link.
+  bool is_linked_to_quorum(node_id executor, const std::vector<node_id>& voters,
+                           const std::function<bool(node_id, node_id)>& hears) const;
 };
 
 /// The nodes and services of a cluster.

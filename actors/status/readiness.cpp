@@ -17,13 +17,14 @@ namespace {
 constexpr std::chrono::seconds metadata_election_wait{15};
 constexpr std::chrono::seconds metadata_commit_wait{5};
 
-/// Returns false if the link between `x` and `y` is known to fail in either direction.
+/// Returns false if the frames of `speaker` are known not to arrive at `listener`.
+bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
+  const auto found = view.deaf_to.find(speaker);
+  return found == view.deaf_to.end() || std::ranges::count(found->second, listener) == 0;
+}
+
 bool are_linked(const node_snapshot& view, node_id x, node_id y) {
-  const auto hears = [&](node_id listener, node_id speaker) {
-    const auto found = view.deaf_to.find(speaker);
-    return found == view.deaf_to.end() || std::ranges::count(found->second, listener) == 0;
-  };
-  return hears(x, y) && hears(y, x);
+  return is_heard_by(view, x, y) && is_heard_by(view, y, x);
 }
 
 bool hears_majority(const node_snapshot& view, const assignment& row) {
@@ -99,13 +100,11 @@ std::string cut_link_reason(const node_snapshot& view, const service_layout& ser
     const std::string executor = opened.body<message::ServiceStatus>().getLeader();
     const auto* row = view.cluster->find_assignment(service.name, partition);
     if (executor.empty() || row == nullptr) continue;
-    const auto is_linked = [&](node_id node) {
-      return are_linked(view, node_id_of(executor), node);
-    };
-    const bool lacks_quorum = service.type != service_layout::kind::leader_follower &&
-                              std::cmp_less(std::ranges::count_if(row->replicas, is_linked),
-                                            service.quorum_of(row->replicas.size()));
-    if (lacks_quorum || !is_linked(view.node))
+    const bool lacks_quorum =
+        service.type != service_layout::kind::leader_follower &&
+        !service.is_linked_to_quorum(node_id_of(executor), row->replicas,
+                                     std::bind_front(is_heard_by, std::cref(view)));
+    if (lacks_quorum || !are_linked(view, node_id_of(executor), view.node))
       return group_name(service.name, {partition, service.partitions}) + ": " + executor +
              " has no link to " + (lacks_quorum ? "enough replicas" : "this node") +
              "; check the network";

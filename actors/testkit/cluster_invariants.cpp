@@ -69,7 +69,7 @@ std::optional<std::string> cluster_invariants::check_leader(group_state& group,
                                                             const inspected_replica& view) {
   const auto known = group.leaders.find(view.epoch);
   if (known == group.leaders.end()) {
-    if (view.elected_after_loss) discard_lost_entries(group);
+    if (view.elected_after_loss) discard_lost_entries(group, view);
     group.leaders.emplace(view.epoch, node);
   }
   if (known == group.leaders.end() || known->second == node) return std::nullopt;
@@ -91,12 +91,14 @@ std::optional<std::string> cluster_invariants::check_stale_leader(const group_st
          std::to_string(group.leaders.rbegin()->first.value);
 }
 
-/// Drops the entries that no replica has committed any longer. All replicas voted after their last
-/// restart, so the new leader has every entry that was still committed at the election.
-void cluster_invariants::discard_lost_entries(group_state& group) {
+/// Drops the entries that no voter has committed any longer. All voters voted after their last
+/// restart, so the new `leader` has every entry that one of them still had committed. An entry
+/// that only a learner has kept is lost.
+void cluster_invariants::discard_lost_entries(group_state& group, const inspected_replica& leader) {
   log_index surviving_commit;
   for (const auto& replica : group.replicas)
-    surviving_commit = std::max(surviving_commit, replica.commit);
+    if (std::ranges::count(leader.members.first(leader.voters), node_id_of(replica.node)) > 0)
+      surviving_commit = std::max(surviving_commit, replica.commit);
   if (group.entry_digests.size() > surviving_commit.value)
     group.entry_digests.resize(surviving_commit.value);
 }

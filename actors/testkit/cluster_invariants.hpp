@@ -98,7 +98,7 @@ class cluster_invariants {
   group_state& group_of(std::string_view service);
   const group_state* find(std::string_view service) const;
   static replica_state& replica_at(group_state& group, const std::string& node);
-  static void discard_lost_entries(group_state& group);
+  static void discard_lost_entries(group_state& group, const inspected_replica& leader);
   static std::optional<std::string> check_leader(group_state& group, const std::string& node,
                                                  const inspected_replica& view);
   std::optional<std::string> check_stale_leader(const group_state& group, replica_state& previous,

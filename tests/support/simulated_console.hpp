@@ -171,7 +171,8 @@ class simulated_console {
     if (auto parsed = parse_shared_settings(settings))
       for (const auto& changed : layout_of(*parsed).services)
         for (auto& each : layout_.services)
-          if (each.name == changed.name) each.needs = changed.needs;
+          if (each.name == changed.name)
+            std::tie(each.needs, each.reads_need) = std::tie(changed.needs, changed.reads_need);
   }
 
   simulation& world_;

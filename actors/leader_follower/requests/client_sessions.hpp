@@ -27,8 +27,20 @@ namespace understudy::raft {
 constexpr session_id idempotency_session(std::uint64_t key) {
   return {key | (std::uint64_t{1} << 63)};
 }
-/// Returns true for the pseudo-session of an idempotency key. Ordinary session ids derive from log
-/// indexes and have the top bit clear.
+/// Returns an id for a new session, from the group's time and the client's random `nonce`. Newer
+/// sessions have higher ids.
+///
+/// A log index would not do, because `recover` or a power failure of all voters can shorten the
+/// log. Suppose that the client on node a has the session of entry 5, which is lost, and the client
+/// on node b then opens a session in the new entry 5. Each would receive the other's cached
+/// replies.
+constexpr session_id propose_session_id(std::int64_t now_ms, std::uint64_t nonce) {
+  constexpr int nonce_bits = 21;  // Leaves 42 bits for the time, which last until the year 2109.
+  return {
+      ((static_cast<std::uint64_t>(now_ms) << nonce_bits | nonce % (1 << nonce_bits)) & INT64_MAX) |
+      1};
+}
+/// Returns true for the pseudo-session of an idempotency key. Other ids have the top bit clear.
 constexpr bool is_idempotency_session(session_id session) {
   return session.value >> 63 != 0;
 }

@@ -19,7 +19,6 @@ namespace understudy::raft {
 
 namespace {
 
-constexpr std::uint64_t sessions_per_batch_max = 0xffff;
 constexpr const char* backlog_full_text =
     "the writes that wait for their commit have reached their limit, which follows memory_max: "
     "send fewer large writes at a time";
@@ -320,11 +319,8 @@ std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<chang
 
 pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
                                           understudy::epoch epoch, log_index next_index) {
-  // A session id consists of the entry's index and a counter. The id is unique among committed
-  // sessions, because committed entries have distinct indexes. If the counter is exhausted, the
-  // leader sends no reply and the client retries.
-  if (sessions_opened_ == sessions_per_batch_max) return {};
-  const session_id session{(next_index.value << 16) | ++sessions_opened_};
+  auto session = propose_session_id(now_ms(), request.getNonce());
+  while (uncommitted_.has_session(session)) ++session.value;
   uncommitted_.add(session_update{session, {1}}, next_index);
   auto reply_frame =
       make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
@@ -346,7 +342,6 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
 
 const entry_content& request_batch::seal() {
   bytes_ = 0;
-  sessions_opened_ = 0;
   return uncommitted_.seal_entry(now_ms(), node_.id);
 }
 

@@ -112,7 +112,6 @@ class request_batch {
   std::size_t bytes_ = 0;  ///< Approximate size of the log entry being built.
   /// Total number of request replies stored in log entries by this object.
   std::uint64_t outcomes_added_ = 0;
-  std::uint64_t sessions_opened_ = 0;
   user_reserve backlog_reserve_;  ///< The tickets are log indexes.
 };
 

@@ -63,10 +63,12 @@ class Execution : public ::testing::Test {
     batch.emplace(node, replica_group, *uncommitted);
   }
 
+  std::uint64_t nonce = 1;
+
   log_index next() const { return store.log->last_index().next(); }
 
   session_id open() {
-    auto request = make_frame<message::OpenSession>({}, [](auto b) { b.setNonce(7); });
+    auto request = make_frame<message::OpenSession>({}, [this](auto b) { b.setNonce(nonce += 2); });
     opened_frame opened{request};
     auto pending = batch->open_session(opened.body<message::OpenSession>(), requester, {1}, next());
     opened_frame answer{pending.frames.at(0)};

@@ -190,6 +190,13 @@ TEST_F(Execution, RequestModeOverridesServiceMode) {
       << "sessions must survive the loss of an uncommitted tail";
 }
 
+TEST_F(Execution, GivesAnotherSessionIdAtTheIndexOfALostSession) {
+  const auto lost = open();
+  uncommitted.emplace(store);
+  batch.emplace(node, replica_group, *uncommitted);
+  EXPECT_NE(open(), lost);
+}
+
 // The loss journal needs the request body and the range of the entry's changes that the request
 // made.
 TEST_F(Execution, StoresAsyncRequestsInTheirEntry) {

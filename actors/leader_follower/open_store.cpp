@@ -222,7 +222,12 @@ class startup_recovery {
       return with_recovery_state(std::move(store), recovery);
     recovery.boot_id = boot_id_;
     if (maybe_rolled_back_) {
+      // A copy of a new directory says no more than an empty directory. If the replica recovered,
+      // its peers would conclude that the group exists, and no replica would ever create it.
+      const bool is_new =
+          recovery.kind == recovery_kind::fresh && store->log->last_index().is_none();
       mark_rolled_back(recovery);
+      if (is_new) recovery.kind = recovery_kind::fresh;
     } else if (lost_unsynced && recovery.kind != recovery_kind::fresh) {
       coverage_mark(coverage_point::power_lost);
       recovery.votes_intact = recovery.can_vote() && !recovery.rolled_back;

@@ -70,10 +70,14 @@ void replica_store::publish_changes() {
   feed->publish(published);
 }
 
+/// A membership change is always synced. Suppose that a and c commit the removal of b, and b
+/// deletes its replica. If a power failure then took the entry, a and c would wait for b's vote
+/// forever.
 void replica_store::append(const log_entry& entry) {
-  log->append(entry, commit);
-  unapplied.push_back(entry);
   track_metadata(entry);
+  const bool changes_members = configurations.latest().index() == entry.index;
+  log->append({entry.index, entry.epoch, entry.bytes, changes_members}, commit);
+  unapplied.push_back(entry);
 }
 
 bool replica_store::truncate_after(log_index last) {

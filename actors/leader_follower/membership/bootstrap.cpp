@@ -64,6 +64,7 @@ void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
   self->state.decided = true;
   auto next = self->store().recovery;
   next.kind = kind;
+  if (kind == recovery_kind::member) next.admit();
   next.initial_members = std::move(initial_members);
   persist_recovery_state(self, std::move(next), [self, kind] {
     self->transition_to(role::follower, kind == recovery_kind::member ? "the group was bootstrapped"

@@ -289,7 +289,9 @@ conf_change_decision check_promote(const group_configuration& current,
 conf_change_decision check_remove(const group_configuration& current,
                                   const conf_change_spec& change,
                                   const conf_change_context& context) {
-  const auto node = node_id_of(change.name);
+  // An initial member that left the cluster before the group's first entry is named by its id.
+  const auto named = std::ranges::find(current.members(), change.name, &group_member::name);
+  const auto node = named != current.members().end() ? named->node : node_id_of(change.name);
   const auto* member = current.find(node);
   if (member == nullptr) return reject(change.name + " is not a member");
   auto members = current.members();

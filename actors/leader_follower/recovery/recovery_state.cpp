@@ -124,11 +124,14 @@ bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_st
   const bool exists = std::any_of(peer_states.begin(), peer_states.end(), [](const auto& each) {
     return each.second.kind != recovery_kind::fresh;
   });
-  if (exists)
+  // A recovering peer does not know the initial members, among which this replica may be.
+  const bool is_excluded =
+      std::ranges::any_of(peer_states, [](const auto& each) { return each.second.can_vote(); });
+  const bool have_all_replied = peer_states.size() + 1 >= member_count;
+  if (is_excluded || (exists && have_all_replied))
     return mutant(bug::votes_after_disk_loss) ? bootstrap_decision::bootstrap
                                               : bootstrap_decision::recover;
-  return peer_states.size() + 1 >= member_count ? bootstrap_decision::bootstrap
-                                                : bootstrap_decision::wait;
+  return have_all_replied ? bootstrap_decision::bootstrap : bootstrap_decision::wait;
 }
 
 }  // namespace rules

@@ -66,6 +66,8 @@ struct log_entry {
   log_index index;
   understudy::epoch epoch;
   entry_bytes bytes;
+  /// If true, append() syncs the entry and all earlier ones despite log_options::sync_interval.
+  bool needs_sync = false;
 };
 
 /// Raft's currentTerm and votedFor. The vote must survive a restart, so that a replica never votes

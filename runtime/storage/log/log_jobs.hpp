@@ -33,6 +33,7 @@ struct pending_record {
   /// Sequence number of this record among all appends, votes, truncations and resets that were
   /// requested from the log.
   std::uint64_t operation = 0;
+  bool needs_sync = false;  ///< See log_entry.
 
   std::uint64_t disk_bytes() const { return log_record_bytes(bytes ? bytes->size() : 0); }
 };

@@ -157,6 +157,7 @@ void segmented_log::append(log_entry entry, log_index commit) {
   epochs_.push(entry.epoch);
   commit_ = std::max(commit_, commit);
   enqueue(record_kind::entry, entry.index.value, entry.epoch, commit, entry.bytes);
+  if (!failure_) pending_.back().needs_sync = entry.needs_sync;
   cache_.push(std::move(entry));
   write_next_group();
 }
@@ -400,8 +401,9 @@ void segmented_log::take_pending_records() {
 /// immediately, and a segment header preserves the vote after the earlier segments are deleted.
 bool segmented_log::must_sync() const {
   if (options_.sync_interval == duration{0}) return true;
-  return std::any_of(write_job_->records.begin(), write_job_->records.end(),
-                     [](const auto& record) { return record.kind != record_kind::entry; });
+  return std::any_of(
+      write_job_->records.begin(), write_job_->records.end(),
+      [](const auto& record) { return record.kind != record_kind::entry || record.needs_sync; });
 }
 
 void segmented_log::schedule_sync() {

@@ -60,6 +60,14 @@ TEST(Configuration, CountsVotersOnly) {
   EXPECT_EQ(to_string(four), "a, b, c; learner d");
 }
 
+TEST(Configuration, RemovesAMemberWhoseNameTheClusterHasForgotten) {
+  const group_configuration now{
+      {1}, {voter("a"), voter("b"), {node_id_of("c"), "5f3a", member_kind::voter}}};
+  const auto decision =
+      check_conf_change(now, {conf_change_action::remove, "5f3a"}, healthy_context());
+  EXPECT_EQ(to_string(group_configuration{{}, decision.new_members}), "a, b") << decision.text;
+}
+
 TEST(Configuration, CountsAndIdentifiesWitnesses) {
   const group_configuration now{{4},
                                 {voter("a"), voter("b"), of_kind("w", member_kind::witness),

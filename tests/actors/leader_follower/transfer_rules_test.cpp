@@ -134,7 +134,9 @@ TEST(Bootstrap, MemberWithLostDiskRecovers) {
   const recovery_state member{recovery_kind::member, 20, {{a, 9}, {b, 20}, {c, 30}}};
   EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}, {c, fresh}}, 3), bootstrap_decision::recover);
   const recovery_state lost{recovery_kind::recovering, 20, {}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::recover);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}, {c, fresh}}, 3), bootstrap_decision::recover);
+  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::wait)
+      << "c may have bootstrapped the group with a";
 }
 
 // The confirming voters must intersect every majority that includes the recovering replica.

@@ -141,5 +141,17 @@ TEST_F(DiskRollback, CopyOfAnotherReplicaDoesNotVoteTwice) {
   expect_nothing_lost();
 }
 
+TEST(CopiedDirectory, FromBeforeTheFirstStartOfTheGroupCountsAsEmpty) {
+  sim_cluster cluster{{.seed = test_seed()}};
+  auto& world = cluster.sim();
+  for (const auto* name : {"b", "c"}) world.node(name).crash();
+  world.run_for(100ms);
+  for (const auto* name : {"b", "c"}) {
+    world.node(name).disk().restore(world.node("a").disk().back_up(), true);
+    world.node(name).start();
+  }
+  EXPECT_TRUE(cluster.wait_for_leader(5s));
+}
+
 }  // namespace
 }  // namespace understudy::test

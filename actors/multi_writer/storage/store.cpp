@@ -6,6 +6,7 @@
 #include "runtime/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/recovery.hpp"
 
 #include <algorithm>
 
@@ -18,6 +19,9 @@ namespace {
 /// If the log is synced at intervals, a power failure can keep a later write and lose an earlier
 /// one. Such a hole looks like corruption. A file beside the log therefore names the boot in which
 /// the log was last written in that way. Raft keeps the same fact in its recovery state.
+///
+/// The hole may also be damage to synced records. A log that is cut off at a hole therefore counts
+/// as a copy, on which no quorum relies until the replica has caught up.
 result<std::unique_ptr<change_log>> open_after_any_crash(const ports& node_ports,
                                                          const std::string& directory,
                                                          log_options options) {
@@ -26,16 +30,22 @@ result<std::unique_ptr<change_log>> open_after_any_crash(const ports& node_ports
   const auto boot = std::to_string(storage.boot_id());
   const auto previous = read_whole_file(storage, path, 64);
   if (!previous && previous.error().code != errc::not_found) return previous.error();
-  if (previous)
-    options.tail_state =
-        *previous == boot && boot != "0" ? unsynced_tail::cached : unsynced_tail::lost;
-  auto opened = open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock,
-                                   directory, options);
+  const bool is_same_boot = previous && *previous == boot && boot != "0";
+  const auto open = [&](unsynced_tail tail_state) {
+    options.tail_state = tail_state;
+    return open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock, directory,
+                              options);
+  };
+  auto opened = open(previous ? unsynced_tail::cached : unsynced_tail::none);
+  if (!opened && opened.error().code == errc::corrupted && previous && !is_same_boot) {
+    if (const auto marked = mark_log_as_copy(storage, directory); !marked) return marked.error();
+    opened = open(unsynced_tail::lost);
+  }
   if (!opened) return opened;
   // An outdated file is harmless, so a full disk does not stop a replica that has one.
   if (options.sync_interval == duration{0}) {
     if (previous) (void)storage.remove(path);
-  } else if (options.tail_state != unsynced_tail::cached) {
+  } else if (!is_same_boot) {
     if (const auto marked = replace_file(storage, path, boot); !marked && !previous)
       return marked.error();
   }

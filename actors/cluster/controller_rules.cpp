@@ -38,17 +38,26 @@ std::optional<assignment> with_preferred(assignment row, node_id first, std::uin
   return row;
 }
 
+std::optional<assignment> apply_move(const planned_move& move, group_kind kind,
+                                     const assignment& row, std::uint64_t version) {
+  using action = planned_move::action;
+  switch (move.what) {
+    case action::move: return begin_move(kind, row, move.add, move.remove, version);
+    case action::cancel: return cancel_move(kind, row, version);
+    case action::drop: return drop_joining_node(row, move.remove, version);
+    case action::retarget: return retarget_move(row, move.remove, version);
+    case action::prefer: break;
+  }
+  return with_preferred(row, move.add, version);
+}
+
 void start_move(cluster_view& view, const planned_move& move) {
   auto& group = view.placements.at(move.group);
   auto& row = group.partitions.at(move.partition);
-  using action = planned_move::action;
-  const auto next = move.what == action::move
-                        ? begin_move(group.kind, row, move.add, move.remove, view.version)
-                    : move.what == action::drop ? drop_joining_node(row, move.remove, view.version)
-                    : move.what == action::cancel ? cancel_move(group.kind, row, view.version)
-                                                  : with_preferred(row, move.add, view.version);
+  const auto next = apply_move(move, group.kind, row, view.version);
   if (next) row = *next;
-  if (next && !move.add.is_none() && move.what == action::move) row.joining_memory = move.memory;
+  if (next && !move.add.is_none() && move.what == planned_move::action::move)
+    row.joining_memory = move.memory;
 }
 
 /// Pauses or resumes all moves. With `cancels`, also gives up the copies in progress.

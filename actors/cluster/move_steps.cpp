@@ -3,6 +3,7 @@
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy::metadata {
 
@@ -197,6 +198,13 @@ std::optional<assignment> drop_joining_node(assignment current, node_id node,
   std::erase(current.joining, node);
   std::erase(current.replicas, node);
   current.retiring.push_back(node);
+  return with_version(std::move(current), version);
+}
+
+assignment retarget_move(assignment current, node_id lost, std::uint64_t version) {
+  const auto kept = std::exchange(current.leaving, lost);
+  std::ranges::replace(current.replicas, lost, kept);
+  std::ranges::replace(current.retiring, kept, lost);
   return with_version(std::move(current), version);
 }
 

@@ -58,6 +58,9 @@ bool is_still_copying(group_kind kind, const assignment& current);
 std::optional<assignment> drop_joining_node(assignment current, node_id node,
                                             std::uint64_t version);
 
+/// Lets a Raft move keep its leaving replica, and remove the replica `lost` instead.
+assignment retarget_move(assignment current, node_id lost, std::uint64_t version);
+
 /// Gives up the move in progress. Some nodes may have acted on the move already, so a cancellation
 /// is a newer assignment, never a return to an older version. The result has the replicas from
 /// before the move, unless a multi-writer move has passed the switch. Returns nullopt if there is

@@ -224,8 +224,33 @@ class planning_round {
            (!nodes_[index].is_active() || (is_stuck && nodes_.room().is_overbooked(index)));
   }
 
+  /// Returns the lost replica that the Raft move `current` must remove instead of its leaving
+  /// replica, or none. Suppose that c leaves a, b and c, and a is lost. The leader refuses to
+  /// remove c, because b alone is no quorum, and no repair can start until the move has ended.
+  /// The leaving node of a move back cannot stay, because it may have no records yet.
+  node_id find_blocking_replica(const planned_group& group, const assignment& current) const {
+    if (group.placement.kind != group_kind::raft || current.leaving.is_none() ||
+        current.is_reversal || has_quorum(group_kind::raft, current.replicas))
+      return {};
+    const auto is_viable = [&](const std::vector<node_id>& replicas) {
+      const auto witnesses = std::ranges::count_if(replicas, [&](node_id each) {
+        return group.layout.has_user_data() && facts_of(each).is_witness;
+      });
+      return has_quorum(group_kind::raft, replicas) && 2 * witnesses <= std::ssize(replicas);
+    };
+    for (const auto node : current.replicas)
+      if (facts_of(node).is_lost && may_vacate(facts_of(node)) &&
+          std::ranges::count(current.joining, node) == 0 &&
+          is_viable(retarget_move(current, node, 0).replicas))
+        return node;
+    return {};
+  }
+
   void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
     const auto& current = group.placement.partitions[partition];
+    if (const auto lost = find_blocking_replica(group, current); !lost.is_none())
+      return plan_.moves.push_back(
+          {planned_move::action::retarget, group.name, partition, {}, lost});
     if (current.joining.empty()) return;
     const auto count = static_cast<std::uint32_t>(group.placement.partitions.size());
     const bool is_stuck = stuck_moves_.contains(replica_key(group.name, {partition, count}));

@@ -51,10 +51,11 @@ inline constexpr std::size_t moves_per_node_max = 2;
 /// One change of an assignment.
 struct planned_move {
   enum class action : std::uint8_t {
-    move,    ///< Adds the node `add`, removes the node `remove`, or both.
-    cancel,  ///< Gives up the move in progress.
-    drop,    ///< Lets the move in progress end without its joining node `remove`.
-    prefer,  ///< Makes the replica `add` the first in the order of preference. Copies no data.
+    move,      ///< Adds the node `add`, removes the node `remove`, or both.
+    cancel,    ///< Gives up the move in progress.
+    drop,      ///< Lets the move in progress end without its joining node `remove`.
+    retarget,  ///< Lets the move in progress remove the replica `remove` instead.
+    prefer,    ///< Makes the replica `add` the first in the order of preference. Copies no data.
   };
   action what = action::move;
   std::string group;

@@ -71,6 +71,19 @@ bool has_leader_or_majority(const surviving_replicas& replicas, const assignment
                              [&](const auto& each) { return can_lead(each.first, replicas, row); });
 }
 
+/// Returns a running node of `row` whose program lacks `service`, as after a rollback, or null. The
+/// view cannot tell, because it does not change while the metadata group lacks a majority.
+const std::string* find_node_without(const std::string& service, const assignment& row,
+                                     const node_statuses& statuses) {
+  if (service == metadata_group_name) return nullptr;
+  for (const auto& [node, reported] : statuses) {
+    bool runs_service = false;
+    for (const auto each : reported.getServices()) runs_service |= each.getName() == service;
+    if (!runs_service && row.involves(node_id_of(node))) return &node;
+  }
+  return nullptr;
+}
+
 failure refused_recovery(const std::string& reason, errc code = errc::invalid_input) {
   return {code, "nothing was changed: " + reason};
 }
@@ -202,6 +215,10 @@ class recovery_planner {
     const auto& row = *view_.find_assignment(name, index);
     const auto& replicas = replicas_[{name, index}];
     if (has_leader_or_majority(replicas, row)) return done{};
+    if (const auto* node = find_node_without(name, row, statuses_)) {
+      plan_.postponed.emplace(name, *node);
+      return done{};
+    }
     const bool is_metadata = name == metadata_group_name;
     const surviving_replicas::value_type* best = nullptr;
     bool has_lost_node = false;
@@ -256,8 +273,9 @@ bool is_recovery_pending(const cluster_view& view, const node_statuses& statuses
   for (const auto& [name, group] : view.placements)
     for (std::uint32_t i = 0; i < group.partitions.size() && !view.is_dropped(name); ++i)
       if (const auto& row = group.partitions[i];
-          row.step == move_step::frozen ||
-          (row.surviving_disk != 0 && !has_leader_or_majority(replicas[{name, i}], row)))
+          (row.step == move_step::frozen ||
+           (row.surviving_disk != 0 && !has_leader_or_majority(replicas[{name, i}], row))) &&
+          !find_node_without(name, row, statuses))
         return true;
   return false;
 }

@@ -18,6 +18,9 @@ using node_statuses = std::map<std::string, message::NodeStatus::Reader>;
 struct recovery_plan {
   recovery_order order = {};                  ///< Has no groups if every group has a majority.
   std::vector<std::string> description = {};  ///< One line for each of these groups.
+  /// Each service that lacks a majority and cannot be recovered now, with a survivor whose program
+  /// lacks it.
+  std::map<std::string, std::string> postponed = {};
 };
 
 /// Plans the recovery without the machines `lost`. A name also stands for the silent nodes on the

@@ -18,6 +18,7 @@ namespace {
 constexpr std::size_t findings_max = 20;
 constexpr std::size_t finding_bytes_max = 500;
 constexpr std::uint64_t first_election_ms_max = 5000;
+constexpr auto wait_advice = "wait a few seconds; if nothing changes, read the events of the nodes";
 constexpr auto catch_up_advice = "wait for the replicas to catch up before you stop another node";
 
 /// Returns the names of the nodes at whose position `selects` returns true.
@@ -96,11 +97,26 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   return std::nullopt;
 }
 
+/// Returns the next step for a partition that does not serve, although the `missing` nodes are few.
+std::string outage_advice(const cluster_health& health, const partition_health& partition,
+                          const std::vector<std::string>& missing, bool is_raft) {
+  const bool has_begun = std::ranges::any_of(partition.replicas, [](const replica_health& each) {
+    return each.role != message::Role::BOOTSTRAP && each.role != message::Role::UNKNOWN;
+  });
+  if (!missing.empty())
+    return start_text(missing, missing.size()) +
+           (has_begun ? "; if that is impossible, use " + recover_command(health) : "");
+  // The other voters have lost their data, or have left the cluster.
+  const std::size_t intact = std::ranges::count_if(
+      partition.replicas, [](const auto& each) { return each.is_member && !each.is_recovering; });
+  if (!is_raft || !has_begun || intact >= partition.needed) return wait_advice;
+  return "wait a few seconds; if nothing changes, run " + recover_command(health);
+}
+
 /// Explains why `partition` is unavailable. `subject` is the start of a sentence, such as "kv has".
 finding explain_outage(const cluster_health& health, const service_layout& service,
                        const partition_health& partition, const std::string& subject) {
   constexpr auto level = health_level::unavailable;
-  constexpr auto wait = "wait a few seconds; if nothing changes, read the events of the nodes";
   const auto missing = names_where(health, [&](std::size_t i) {
     return partition.replicas[i].is_member &&
            health.nodes[i].presence == node_presence::unreachable;
@@ -110,7 +126,7 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
     const auto reason = service.type == service_layout::kind::singleton
                             ? "no node runs the singleton " + service.name
                             : "no node holds the virtual addresses of " + service.name;
-    if (partition.voters >= partition.needed + missing.size()) return {level, reason, wait};
+    if (partition.voters >= partition.needed + missing.size()) return {level, reason, wait_advice};
     return {level, reason + ", because " + unreachable_text(missing),
             start_text(missing, partition.needed + missing.size() - partition.voters) +
                 (health.metadata.replicas == 0
@@ -130,16 +146,11 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
             start_text(missing, partition.needed - partition.serving) +
                 "; if a majority is lost for good, use " + recover_command(health)};
   const auto reason = subject + (is_raft ? " no leader" : " too few working replicas");
-  if (partition.reason.empty()) return {level, reason, wait};
-  const bool has_begun = std::ranges::any_of(partition.replicas, [](const replica_health& each) {
-    return each.role != message::Role::BOOTSTRAP && each.role != message::Role::UNKNOWN;
-  });
-  const auto last_resort =
-      has_begun ? "; if that is impossible, use " + recover_command(health) : "";
+  if (partition.reason.empty()) return {level, reason, wait_advice};
   return {
       level,
       partition.reason.starts_with(reason) ? partition.reason : reason + ": " + partition.reason,
-      missing.empty() ? wait : start_text(missing, missing.size()) + last_resort};
+      outage_advice(health, partition, missing, is_raft)};
 }
 
 void add_outages(const cluster_health& health, std::vector<finding>& found) {

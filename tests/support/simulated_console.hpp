@@ -54,7 +54,7 @@ class simulated_console {
     return unready_reason(*world_.node(node).context(), *snapshot);
   }
   std::string unready_reason(const node_context& node, const node_snapshot& snapshot) const {
-    return understudy::unready_reason(node, snapshot, services_in(snapshot));
+    return understudy::unready_reason(node, snapshot, services_in(node, snapshot));
   }
 
   /// Returns the newest view of the nodes that respond.
@@ -146,7 +146,8 @@ class simulated_console {
       const auto snapshot = snapshot_of(node);
       if (!snapshot) continue;
       auto out = arenas_.emplace_back().initRoot<message::NodeStatus>();
-      fill_node_status(out, *node.context(), *snapshot, services_in(*snapshot), true);
+      fill_node_status(out, *node.context(), *snapshot, services_in(*node.context(), *snapshot),
+                       true);
       statuses_[name] = out;
       if (!newest || snapshot->cluster->version > newest->version) newest = snapshot->cluster;
     }
@@ -156,9 +157,14 @@ class simulated_console {
                   [this](const auto& each) { return !layout_.view->find(node_id_of(each.first)); });
   }
 
-  /// Adds the services that an upgrade has brought to the node of `snapshot`.
-  std::vector<reported_service> services_in(const node_snapshot& snapshot) const {
+  /// Returns the services of the version of the program that `node` runs.
+  std::vector<reported_service> services_in(const node_context& node,
+                                            const node_snapshot& snapshot) const {
     auto all = services_;
+    if (const auto* own = snapshot.cluster->find(node.id))
+      std::erase_if(all, [&](const auto& each) {
+        return std::ranges::count(own->missing_groups, each.name) > 0;
+      });
     for (const auto& [name, replicas] : snapshot.services)
       if (std::ranges::count(all, name, &reported_service::name) == 0)
         all.push_back({name, static_cast<std::uint32_t>(replicas.size())});

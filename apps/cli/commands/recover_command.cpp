@@ -73,12 +73,24 @@ status confirm_recovery() {
   return failure{errc::invalid_input, "nothing was changed: the answer was not yes"};
 }
 
+/// Returns one sentence for each service that `plan` leaves without a majority.
+std::string describe_postponed(const metadata::recovery_plan& plan) {
+  std::vector<std::string> sentences;
+  for (const auto& [service, node] : plan.postponed)
+    sentences.push_back(
+        fmt::format("{0} stays without a majority, because the program of {1} lacks this service; "
+                    "repeat the command once all nodes run {0}.",
+                    service, node));
+  return fmt::format("{}", fmt::join(sentences, " "));
+}
+
 void print_recovery_plan(const cluster_config& config, const metadata::recovery_plan& plan,
                          bool has_entities) {
   print_line("The cluster {} will continue {}.", config.name,
              plan.order.lost.empty() ? "with the nodes that are running"
                                      : fmt::format("without {}", fmt::join(plan.order.lost, ", ")));
   for (const auto& each : plan.description) print_line("{}", each);
+  if (!plan.postponed.empty()) print_line("{}", describe_postponed(plan));
   print_line("Any other partition has a majority, and is not changed.");
   if (has_entities)
     print_line(
@@ -110,18 +122,17 @@ bool await_recovery(const cluster_config& config, const config_schema& schema) {
   return false;
 }
 
-/// Plans the recovery, asks the operator, and starts the recovery unless the plan is empty.
+/// Asks the operator, and starts the recovery unless `plan` is empty.
 status start_recovery(const app& application, const cluster_config& config,
-                      const config_schema& schema, const recover_options& options) {
-  const auto plan = make_recovery_plan(config, schema, options.lost);
-  if (!plan) return plan.error();
-  const auto& order = (*plan).order;
-  if (order.groups.empty() && order.lost.empty()) return done{};
+                      const config_schema& schema, const recover_options& options,
+                      const metadata::recovery_plan& plan) {
+  const auto& order = plan.order;
+  if (order.groups.empty() && (order.lost.empty() || !plan.postponed.empty())) return done{};
   if (order.groups.empty())
     return failure{
         errc::invalid_input,
         "nothing was changed: no group lacks a majority; run `nodes remove` for each lost node"};
-  print_recovery_plan(config, *plan,
+  print_recovery_plan(config, plan,
                       std::ranges::any_of(application.services, [](const service& each) {
                         return !each.receivers().empty();
                       }));
@@ -140,10 +151,13 @@ status start_recovery(const app& application, const cluster_config& config,
 
 int run_recover_command(const app& application, const cluster_config& config,
                         const config_schema& schema, const recover_options& options) {
-  if (const auto started = start_recovery(application, config, schema, options); !started)
+  const auto plan = make_recovery_plan(config, schema, options.lost);
+  if (!plan) return report_failure(plan.error().text);
+  if (const auto started = start_recovery(application, config, schema, options, *plan); !started)
     return report_failure(started.error().text);
   if (!await_recovery(config, schema))
     return report_failure("the recovery has not finished; run `status`, and repeat this command");
+  if (!(*plan).postponed.empty()) return report_failure(describe_postponed(*plan));
   print_line(
       "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "
       "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.");

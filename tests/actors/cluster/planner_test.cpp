@@ -262,6 +262,18 @@ TEST(Planner, CancelsAMoveWhoseJoiningNodeStaysAbsent) {
   EXPECT_EQ(cluster.first("kv").involved_nodes(), (ids{nth(4), nth(1), nth(2)}));
 }
 
+TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
+  planned_cluster cluster{3};
+  cluster.place("kv", {group_kind::raft, 0});
+  ASSERT_EQ(cluster.set(2, node_membership::draining), "");
+  cluster.step({});
+  ASSERT_EQ(cluster.first("kv").retiring, ids{nth(2)});
+  cluster.context.absent[nth(0)] = rebuild_ms;
+  cluster.step({});
+  EXPECT_EQ(cluster.first("kv").replicas, (ids{nth(2), nth(1)}));
+  EXPECT_EQ(cluster.first("kv").retiring, ids{nth(0)});
+}
+
 // redpanda-data/redpanda#8322: a cancellation waited for a dead node.
 TEST(Planner, GivesEachDirectionOfAMoveBetweenTwoDeadNodesTime) {
   planned_cluster cluster{7};

@@ -185,6 +185,20 @@ TEST_P(ElasticRecovery, RestoresADroppedServiceWhoseMajorityWasRemoved) {
   EXPECT_EQ(increment_numbered(run.client("e"), 2), numbered_counters);
 }
 
+TEST_P(ElasticRecovery, RecoversTheOtherGroupsIfTheSurvivorLacksAService) {
+  recoverable_cluster run{three_replicas_of(GetParam(), 3, 1)};
+  run.upgrade("a", false);
+  run.world.run_for(2s);
+  for (const auto* node : {"b", "c"}) run.world.node(node).crash();
+  run.world.run_for(5s);
+  EXPECT_THAT(run.recover({"b", "c"}), HasSubstr("The metadata group continues"));
+  run.upgrade("a", true);
+  run.world.run_for(5s);
+  (void)run.recover({});
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(increment_numbered(run.client("a"), 2), numbered_counters);
+}
+
 // -- Old disk images
 
 // The image has a view in which the node stores other partitions, and lacks acknowledged writes.

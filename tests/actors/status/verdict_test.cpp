@@ -121,6 +121,18 @@ TEST_F(Verdict, IgnoresALeaderThatIsUnreachable) {
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader | wait"));
 }
 
+TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {
+  const std::string reason = R"(,"reason":"no votes")";
+  report("a", "abc", raft("candidate", "", 1, "axy") + reason);
+  report("b", "abc", replica("proxy", ""));
+  report("c", "abc", replica("proxy", ""));
+  EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
+  for (const auto* node : {"a", "b", "c"}) report(node, "abc", raft("recovering", "") + reason);
+  EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
+  for (const auto* node : {"a", "b"}) report(node, "abc", raft("candidate", "") + reason);
+  EXPECT_THAT(verdict(), HasSubstr("read the events"));
+}
+
 TEST_F(Verdict, IgnoresALeaderWithoutAMajority) {
   report("c", "c", raft("leader", "c"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum, because nodes a and b are "

@@ -138,6 +138,8 @@ void set_version(cluster_file& file, bool is_second) {
   auto& added = file.shared["service.counter"];
   for (const auto& [name, keys] : file.shared)
     if (keys.contains("witnesses")) added["witnesses"] = keys.at("witnesses");
+  if (file.parse()) return;
+  for (auto& [name, keys] : file.nodes) keys.erase("priority");
 }
 
 void draw_settings(cluster_file& file, choices& draw, double share) {

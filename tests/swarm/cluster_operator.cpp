@@ -356,10 +356,11 @@ void cluster_operator::remove_misconfigured_nodes() {
 
 /// Takes the verdict's next step, but only where the docs say that the cluster needs an operator.
 void cluster_operator::follow_advice() {
-  // A fault has put the disk of the replaced machine into the new machine.
+  // A fault has put the disk of a replaced or removed machine into a member.
   for (const auto& name : cluster_.damage.has_lost_disk ? cluster_.members() : names{})
     if (auto& node = cluster_.world().node(name);
-        cluster_.machines.at(name).joined &&
+        (cluster_.machines.at(name).joined ||
+         node.exit_message().find(name + " was removed") == std::string::npos) &&
         node.exit_message().find("empty its data directory") != std::string::npos)
       node.restart_empty();
   if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;

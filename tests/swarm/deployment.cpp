@@ -70,8 +70,9 @@ deployment::deployment(const scenario& plan)
   outside.now = [this] { return world_.now(); };
   addresses.attach(world_);
   add_checks();
-  for (const auto& each : plan.file.nodes)
-    add_machine(each.first, {plan.file}).disk().set_slowdown(plan.disk_slowdown);
+  for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
+  for (const auto& [name, slowdown] : plan.disk_slowdowns)
+    world_.node(name).disk().set_slowdown(slowdown);
   if (plan.distance > 0s) world_.network().set_delay(plan.distance / 10, plan.distance);
   for (const auto& name : world_.nodes()) world_.node(name).start();
   supervise();
@@ -95,8 +96,9 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
   if (state.role == "candidate" && !damage.has_lost_commits &&
       state.service != metadata_group_name) {
     const auto* first = config().find_node(host.name());
-    if (state.witness ||
-        (first && first->priority == 0 && !machines.at(host.name()).has_changed_file))
+    const auto& own = machines.at(host.name());
+    if (state.witness || (first && first->priority == 0 && !own.has_changed_file &&
+                          own.file.nodes.at(host.name()).contains("priority")))
       return "a witness or a node with priority 0 campaigns" + suffix();
   }
   // A leader does not count the time in its handlers against its followers.
@@ -269,7 +271,13 @@ bool deployment::may_need_recovery() const {
   const bool has_single_copies =
       damage.has_lost_disk || std::ranges::any_of(view()->nodes, &peer::is_witness) ||
       std::ranges::any_of(view()->priorities, [](const auto& each) { return each.second == 0; });
-  return damage.has_lost_commits ||
+  // docs/operate/upgrades.md: a dropped service loses the replicas of the nodes that are removed.
+  const auto current = view();
+  const auto* added = current->find_assignment("counter", 0);
+  const bool has_removed_replica =
+      added && std::ranges::any_of(added->involved_nodes(),
+                                   [&](node_id each) { return !current->find(each); });
+  return damage.has_lost_commits || has_removed_replica ||
          (has_single_copies && world_.coverage().count(coverage_point::power_lost) > 0);
 }
 

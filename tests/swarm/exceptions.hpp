@@ -11,6 +11,11 @@ namespace understudy::swarm {
 /// such a fault. The signals are then checked only after its end.
 inline bool is_truth_deferred(const scenario& plan) {
   using enum fault_kind;
+  // With tight limits, each entry needs a disk access of its own, and slow disks fall
+  // minutes behind.
+  if (plan.has_tight_limits &&
+      std::ranges::any_of(plan.disk_slowdowns, [](const auto& each) { return each.second > 2; }))
+    return true;
   return std::ranges::any_of(plan.faults, [](const fault& each) {
     constexpr std::array kinds{slow_disk,  hang_disk,    loss,     corrupt,   delay,
                                delay_tail, delay_spikes, throttle, hold_large};

@@ -149,5 +149,26 @@ TEST(Findings, TheSignalsFollowLinksThatFailInOneDirection) {
     }
 }
 
+TEST(Findings, ANodeWhoseWritesAThirdReplicaRelaysIsReady) {
+  auto plan = plan_for(
+      "abc", {{"service.kv", {{"replication", "'leaderless'"}, {"acknowledge", "'all'"}}}});
+  plan.faults = {{0s, lasting, fault_kind::cut_one_way, {"c", "a"}}};
+  expect_no_finding(plan, 1);
+}
+
+TEST(Findings, TheControllerForgetsAServiceThatARollbackDropsDuringItsRecovery) {
+  auto plan = plan_for("abcde", {{"service.kv", {}}});
+  plan.commands = {{0s, "upgrade", 0}, {3s, "recover", 0}, {3s, "upgrade", 0}};
+  expect_no_finding(plan, 8);
+}
+
+TEST(Findings, TheRemovalOfAReplicaSurvivesAPowerFailureOfAllNodes) {
+  auto plan = plan_for(
+      "abc", {{"service.kv", {{"durability", "'interval'"}, {"sync_interval_ms", "2000"}}}});
+  plan.commands = {{0s, "drain", 0}};
+  plan.faults = {{900ms, 100ms, fault_kind::crash, {"a", "b", "c"}}};
+  expect_no_finding(plan);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

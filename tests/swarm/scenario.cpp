@@ -69,9 +69,12 @@ scenario draw_scenario(choices& draw) {
   plan.starts_early = draw.on("starts_early", 0.2);
   const duration heartbeat = std::min(config.timing.heartbeat, config.timing.leader_heartbeat);
   plan.distance = draw.pick<duration>("distance", {}, {heartbeat / 20, heartbeat / 4}, 0.4);
-  plan.disk_slowdown =
-      draw.pick("slow_disks", 1.0, {2.0, static_cast<double>(heartbeat / 4ms)}, 0.4);
-  plan.has_ambushes = draw.on("ambushes", 0.3);
+  const auto slowdown =
+      draw.pick("slow_disks", 1.0, {2.0, static_cast<double>(heartbeat / 4ms)}, 0.5);
+  for (const auto& [name, keys] : plan.file.nodes)
+    if (slowdown > 1 && draw.on(name + ".slow_disk", 0.7)) plan.disk_slowdowns[name] = slowdown;
+  plan.trigger = draw.pick("trigger", fault_trigger::time,
+                           {fault_trigger::log_record, fault_trigger::acknowledgement}, 0.6);
   for (const auto& each : workload::kinds(config))
     if (draw.on(each, each.ends_with("tallies") ? 0.85 : 0.5)) plan.work.push_back(each);
   for (const auto& each : workload::habits())
@@ -99,8 +102,10 @@ std::string to_string(const scenario& plan) {
   text += fmt::format("{} requests in {} ms, {} at once, load {}: {}; {}\n", plan.requests,
                       plan.length / 1ms, plan.burst, plan.load, fmt::join(plan.work, ", "),
                       fmt::join(plan.habits, ", "));
-  text += fmt::format("distance {} us, disk slowdown {}{}{}{}\n", plan.distance / 1us,
-                      plan.disk_slowdown, plan.has_ambushes ? ", ambushes" : "",
+  constexpr std::array triggers{"", ", faults follow log records",
+                                ", faults follow acknowledgements"};
+  text += fmt::format("distance {} us, disk slowdowns {}{}{}{}\n", plan.distance / 1us,
+                      plan.disk_slowdowns, triggers.at(static_cast<std::size_t>(plan.trigger)),
                       plan.has_tight_limits ? ", tight limits" : "",
                       plan.starts_early ? ", early start" : "");
   for (const auto& each : plan.faults) text += to_string(each) + "\n";

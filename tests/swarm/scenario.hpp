@@ -12,6 +12,13 @@ namespace understudy::swarm {
 /// A fault of this length lasts until the run heals everything.
 inline constexpr duration lasting = std::chrono::hours{24};
 
+/// The event that each fault waits for, once its time has come.
+enum class fault_trigger {
+  time,
+  log_record,       ///< A node logs something, such as a new role. The fault hits that node.
+  acknowledgement,  ///< A client learns that its request is done.
+};
+
 struct planned_command {
   duration at;
   std::string name;
@@ -25,12 +32,11 @@ struct scenario {
   bool has_tight_limits = false;
   /// True if faults and commands do not wait until the new cluster is healthy.
   bool starts_early = false;
-  /// The usual delay of a frame, and the slowdown of all disks. Both widen the windows for a fault.
+  /// The usual delay of a frame, and the slowdown of each node's disk. Both widen the windows for a
+  /// fault.
   duration distance{};
-  double disk_slowdown = 1;
-  /// True if each fault waits for a node to log something, such as a new role, and then hits that
-  /// node.
-  bool has_ambushes = false;
+  std::map<std::string, double> disk_slowdowns;
+  fault_trigger trigger = fault_trigger::time;
 
   names work;    ///< See workload::kinds().
   names habits;  ///< See workload::habits().

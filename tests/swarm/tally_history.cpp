@@ -115,6 +115,8 @@ std::string tally_history::check(const tally_promises& promised) const {
   for (const auto& second : operations_) {
     if (second.outcome != outcome_kind::done) continue;
     if (auto violation = check_executions(second, promised); !violation.empty()) return violation;
+    if (second.digit && executions_in(second.value, *second.digit) == 0)
+      return "a write has got the reply of another request" + describe(second);
     if (is_retried(second)) continue;  // The reply may be that of an earlier attempt.
     for (const auto& first : operations_)
       if (const auto* rule = find_anomaly(first, second, promised))

@@ -140,10 +140,8 @@ class trial {
     auto end = plan_.length * 5 / 4;  // Includes the last retries.
     clients_.start_load();
     for (const auto& each : plan_.faults) {
-      world().after(each.at, [this, each] {
-        plan_.has_ambushes ? lie_in_wait(each, world().now() + ambush_time()) : inject(each);
-      });
-      if (each.lasts != lasting) end = std::max(end, each.at + each.lasts + ambush_time());
+      world().after(each.at, [this, each] { arm(each); });
+      if (each.lasts != lasting) end = std::max(end, each.at + each.lasts + trigger_timeout());
     }
     for (const auto& each : plan_.commands) {
       world().run_for(std::max(start + each.at - world().now(), duration{}));
@@ -173,17 +171,29 @@ class trial {
     return host.is_witness || host.file.parse()->find_node(name)->is_witness;
   }
 
-  duration ambush_time() const { return plan_.length / 10; }
+  duration trigger_timeout() const { return plan_.length / 10; }
+
+  void arm(const fault& next) {
+    if (plan_.trigger == fault_trigger::time) return inject(next);
+    if (plan_.trigger == fault_trigger::log_record)
+      return await_log_record(next, world().now() + trigger_timeout());
+    const auto inject_once = [this, next, is_injected = std::make_shared<bool>()] {
+      if (!std::exchange(*is_injected, true)) inject(next);
+    };
+    record_.on_next_done.emplace_back(inject_once);
+    world().after(trigger_timeout(), inject_once);
+  }
 
   /// Injects `next` right after the next log record of any node, or at `deadline`.
-  void lie_in_wait(fault next, duration deadline) {
+  void await_log_record(fault next, duration deadline) {
     const auto interval = std::max<duration>(500us, plan_.distance / 2);
     world().after(interval, [this, next, deadline, interval]() mutable {
       const auto& last = world().timeline().entries().back();
       const bool is_new =
           cluster_.machines.contains(last.node) && last.time + interval >= world().now();
-      if (!is_new && world().now() < deadline) return lie_in_wait(next, deadline);
-      if (is_new && !next.nodes.empty()) next.nodes.front() = last.node;
+      if (!is_new && world().now() < deadline) return await_log_record(next, deadline);
+      if (is_new && !next.nodes.empty() && std::ranges::count(next.nodes, last.node) == 0)
+        next.nodes.front() = last.node;
       inject(next);
     });
   }
@@ -267,9 +277,13 @@ class trial {
     for (const auto kind : {full_disk, fail_writes, fail_syncs, fail_reads, flip_bits,
                             disk_rollback, restore_backup, fault_kind::clone})
       if (cluster_.damage.faults.contains(kind)) return;
+    // A learner that has kept what all voters have lost sets its log aside, and starts again.
+    const bool may_diverge = world().coverage().count(coverage_point::majority_lost_power) > 0;
     // Otherwise a supervisor would hide a bug by restarting the actor.
     for (const auto& entry : world().timeline().entries())
-      if (entry.message.starts_with("actor_failed")) require("safety", entry.message);
+      if (entry.message.starts_with("actor_failed") &&
+          !(may_diverge && entry.message.find("the leader lacks entries") != std::string::npos))
+        require("safety", entry.message);
   }
 
   void check_leftovers() {

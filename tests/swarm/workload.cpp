@@ -197,6 +197,9 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
           sent.of->name, ended.error_message(), sent.node, sent.handler_time / 1ms,
           static_cast<int>(sent.ending));
     on_outcome(ended);
+    if (ended.done())
+      for (const auto& each : std::exchange(record_.on_next_done, {}))
+        cluster_.world().after({}, each);
   });
 }
 

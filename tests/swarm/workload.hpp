@@ -37,6 +37,8 @@ struct client_record {
   /// The first outcome *unknown*, or an empty string.
   std::string first_unknown;
   std::size_t pending = 0;
+  /// Each function runs once, right after the next request that is done.
+  std::vector<std::function<void()>> on_next_done;
 };
 
 /// Sends kv the command `words`.

@@ -120,18 +120,23 @@ TEST(ClusterInvariants, GiveAPausedLeaderTheFullGracePeriodAfterThePause) {
 }
 
 // Replica a has committed one entry and replica b three entries. Then b restarts without the
-// entries, so no replica holds entries 2 and 3.
-TEST(ClusterInvariants, AfterQuorumLossForgetOnlyEntriesThatNoReplicaHolds) {
+// entries, so only the learner c holds entries 2 and 3.
+TEST(ClusterInvariants, AfterQuorumLossForgetOnlyEntriesThatNoVoterHolds) {
   cluster_invariants checks{600ms};
   fake_replica a, b;
+  const std::array members{node_id_of("a"), node_id_of("b"), node_id_of("c")};
+  ASSERT_EQ(checks.check_replica("c", 1, b, 0ms), std::nullopt);
   ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
   ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
   a.current.commit_index = {1};
   ASSERT_EQ(checks.check_replica("a", 1, a, 0ms), std::nullopt);
   b.current.commit_index = {3};
   ASSERT_EQ(checks.check_replica("b", 1, b, 0ms), std::nullopt);
+  ASSERT_EQ(checks.check_replica("c", 1, b, 0ms), std::nullopt);
   b.current.commit_index = {0};
   ASSERT_EQ(checks.check_replica("b", 2, b, 0ms), std::nullopt);
+  b.current.members = members;
+  b.current.voters = 2;
   b.current.role = "leader";
   b.current.epoch = {2};
   b.current.elected_after_loss = true;

@@ -7,11 +7,13 @@
 /// which says that the attempt was not executed.
 ///
 /// A rejection ends a request only if no other attempt can still be executed. A Raft leader
-/// remembers its rejections, but the next leader does not know them. A retry to the same leader is
-/// therefore *pinned* to that leader's epoch, and any other leader drops it. Suppose that a handler
-/// on node a is so slow that the client retries, and then rejects the request. The client can
-/// report the rejection, because node a rejects the retry too, and a new leader b would not execute
-/// it.
+/// remembers its rejections, but the next leader does not know them. A retry is therefore *pinned*
+/// to the epoch of the leader that the client knows, and any other leader drops it. Suppose that a
+/// handler on node a is so slow that the client retries, and then rejects the request. The client
+/// can report the rejection, because a rejects the retry too, and a new leader b would drop it.
+///
+/// The first attempt is not pinned. If a has redirected it, and b then rejects the retry, the
+/// rejection holds once b has committed an entry: no entry of a can be committed later.
 ///
 /// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
 /// The client then does not send the batch to a third node.
@@ -28,12 +30,18 @@ class attempt_history {
   /// The number of crashed leaders that makes a batch a poison request.
   static constexpr unsigned leader_crashes_max = 2;
 
-  /// Prepares an attempt while the leader has the epoch `current`, which is none without a Raft
+  /// Prepares an attempt while `leader` has the epoch `current`, which is none without a Raft
   /// leader. Returns the epoch to which the attempt must be pinned, or none.
-  epoch prepare_send(epoch current) {
-    const bool is_retry = any_in_doubt();
-    sole_epoch_ = !is_retry || sole_epoch_ == current ? current : epoch{};
-    return is_retry ? sole_epoch_ : epoch{};
+  epoch prepare_send(node_id leader, epoch current) {
+    if (!any_in_doubt()) {
+      first_ = {leader, current};
+      newest_epoch_ = current;
+      return {};
+    }
+    if (first_.epoch.is_none()) return {};
+    if (current.is_none() || leader == first_.receiver) first_.receiver = {};
+    newest_epoch_ = std::max(newest_epoch_, current);
+    return current.is_none() ? newest_epoch_ : current;
   }
 
   /// Records an attempt to send the batch. If the batch did not leave the node (`succeeded` is
@@ -52,6 +60,9 @@ class attempt_history {
     if (any_in_doubt()) ++redirected_;
   }
 
+  /// Records that the replica on `node` has redirected an attempt, perhaps a duplicate.
+  void record_redirect_by(node_id node) { first_.is_redirected |= node == first_.receiver; }
+
   /// Records a crash of the leader. The crash counts only if the leader may have held the batch.
   void record_leader_crash() {
     if (any_in_doubt()) ++leader_crashes_;
@@ -65,9 +76,11 @@ class attempt_history {
   bool was_sent() const { return sent_ > 0; }
   bool any_in_doubt() const { return sent_ > redirected_; }
   bool several_in_doubt() const { return sent_ > redirected_ + 1; }
-  /// Returns true if all retries in doubt are pinned to `leader_epoch`.
-  bool are_pinned_to(epoch leader_epoch) const {
-    return !sole_epoch_.is_none() && sole_epoch_ == leader_epoch;
+  /// Returns true if no attempt can be executed after a rejection by the leader of `leader_epoch`.
+  /// `has_committed` is true if that leader has committed an entry before it replied.
+  bool are_settled_by(epoch leader_epoch, bool has_committed) const {
+    return !leader_epoch.is_none() && leader_epoch == newest_epoch_ &&
+           (leader_epoch == first_.epoch || (first_.is_redirected && has_committed));
   }
   bool is_poison() const { return leader_crashes_ >= leader_crashes_max; }
 
@@ -82,8 +95,15 @@ class attempt_history {
   /// long a reply takes.
   static constexpr unsigned backoff_steps_max = 3;
 
+  struct first_attempt {
+    node_id receiver;  ///< None once that node may have received a retry too.
+    understudy::epoch epoch;
+    bool is_redirected = false;
+  };
+
   time_point last_send_;
-  epoch sole_epoch_;  ///< The epoch of all attempts in doubt, or none if they differ.
+  first_attempt first_;
+  epoch newest_epoch_;  ///< The highest epoch of any attempt, or none if retries are not pinned.
   unsigned sent_ = 0;
   /// The number of attempts that a replica redirected without executing them. At most `sent_`.
   unsigned redirected_ = 0;

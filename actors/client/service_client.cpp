@@ -165,7 +165,8 @@ errc service_client::transmit(pending_batch& batch) {
   const auto route = choose_route(batch, batch.encoded.size());
   if (coordinator_.routing() && !batch.read_only && route.executor.is_none())
     return errc::unreachable;
-  batch.pinned_epoch = batch.attempts.prepare_send(batch.read_only ? epoch{} : leader_epoch_);
+  batch.pinned_epoch =
+      batch.attempts.prepare_send(leader_.node, batch.read_only ? epoch{} : leader_epoch_);
   if (std::exchange(batch.route, route) != route ||
       batch.pinned_epoch != batch.encoded.head().epoch ||
       (batch.needs_session && batch.frame_is_stale()))
@@ -308,6 +309,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
     switch (reply.getOutcome()) {
       case message::Outcome::REDIRECTED:
         redirected = batch;
+        batch->attempts.record_redirect_by(from.node);
         // An orderly shutdown of the leader is no evidence of a poison request.
         if (reply.getReason() == message::Reason::STOPPING) batch->attempts.forget_leader_crashes();
         break;
@@ -317,7 +319,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
           final_expiries += reply.getIsFinal() ? 1 : 0;
         } else if (options_.final_rejections || reply.getIsFinal() ||
                    rejection_is_conclusive(*batch) ||
-                   (batch->attempts.are_pinned_to(from.epoch) &&
+                   (batch->attempts.are_settled_by(from.epoch, replies.getIndex() > 0) &&
                     !mutant(bug::slow_rejection_lost))) {
           complete(*batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
         }

@@ -52,6 +52,23 @@ bool observes_state(const request_reply& reply) {
          reply.reason == message::Reason::INTERNAL_ERROR || reply.is_repeated_write;
 }
 
+/// Returns what `replies` wait for, if the client has asked for `mode`.
+acknowledgement reply_mode_of(const std::vector<request_reply>& replies, acknowledgement mode,
+                              bool is_pinned) {
+  // The rejection of a retry must rule out an execution by an earlier leader (attempt_history.hpp).
+  if (mode == acknowledgement::async && is_pinned &&
+      std::ranges::count(replies, message::Outcome::REJECTED, &request_reply::outcome) > 0)
+    return acknowledgement::quorum;
+  // A read-only batch need not wait for all followers. The data read is either fully replicated, or
+  // the reply to the corresponding write is still waiting.
+  const auto is_write = [](const auto& each) {
+    return each.body_ref != nullptr || each.is_repeated_write;
+  };
+  return mode == acknowledgement::all && std::ranges::none_of(replies, is_write)
+             ? acknowledgement::quorum
+             : mode;
+}
+
 /// Returns a predicate that is true for the members that store records.
 auto stores_records(const batch_limits& limits) {
   return [members = limits.members](node_id node) {
@@ -123,17 +140,11 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto required_commit =
       observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
   earlier = std::max(earlier, required_commit);
-  const bool writes = std::any_of(replies.begin(), replies.end(), [](auto& a) {
-    return a.body_ref != nullptr || a.is_repeated_write;
-  });
-  // A read-only batch need not wait for all followers. The data read is either fully replicated, or
-  // the reply to the corresponding write is still waiting.
-  const auto reply_mode = mode == acknowledgement::all && !writes ? acknowledgement::quorum : mode;
   return {required_commit, 0, from.reply_address(),
           track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
                                               {session, required_commit, {}}, replies,
                                               group_.limits.entry_bytes)),
-          reply_mode};
+          reply_mode_of(replies, mode, limits.is_pinned)};
 }
 
 log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,

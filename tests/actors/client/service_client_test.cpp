@@ -383,5 +383,22 @@ TEST_F(ServiceClient, RejectsWritesWhenNoReplicaIsReachable) {
   EXPECT_EQ(batches_sent(), 0u);
 }
 
+TEST(AttemptHistory, AcceptsTheNextLeadersRejectionOnlyAfterARedirectAndACommit) {
+  const auto a = node_id_of("a"), b = node_id_of("b");
+  for (const bool has_retried_at_a : {false, true}) {
+    attempt_history attempts;
+    EXPECT_TRUE(attempts.prepare_send(a, {1}).is_none());
+    attempts.record_send({}, true);
+    if (has_retried_at_a) (void)attempts.prepare_send(a, {1});
+    EXPECT_EQ(attempts.prepare_send(b, {2}), epoch{2});
+    attempts.record_redirect_by(b);
+    EXPECT_FALSE(attempts.are_settled_by({2}, true)) << "the first attempt is still on its way";
+    attempts.record_redirect_by(a);
+    EXPECT_EQ(attempts.are_settled_by({2}, true), !has_retried_at_a);
+    EXPECT_FALSE(attempts.are_settled_by({2}, false));
+    EXPECT_FALSE(attempts.are_settled_by({1}, true)) << "b may execute the retry";
+  }
+}
+
 }  // namespace
 }  // namespace understudy::test

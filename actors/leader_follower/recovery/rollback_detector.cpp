@@ -98,8 +98,8 @@ std::vector<durable_position> positions_from_log(const role_base& self) {
 std::vector<durable_position> positions_from_progress(const leader_actor& self) {
   std::vector<durable_position> positions;
   for (const auto& f : self.state.followers) {
-    if (f.disk.is_recovering()) continue;
-    auto durable = position_at(self, f.progress.match());
+    // A recovering follower ignores its position, unless an image has replaced its disk again.
+    auto durable = position_at(self, f.disk.is_recovering() ? log_index{} : f.progress.match());
     if (const auto* mark = self.store().marks.find(f.node))
       if (mark->durable.index > durable.index) durable = mark->durable;
     if (!durable.index.is_none()) positions.push_back({f.node, durable});

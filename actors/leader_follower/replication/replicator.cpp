@@ -251,13 +251,18 @@ namespace {
 
 /// Records the state of the follower's disk from `reply`. Returns false if the reply was sent from
 /// a data directory that the follower has since lost.
-bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply) {
+///
+/// An earlier directory can return as a disk image. Unlike a late reply, it answers a heartbeat
+/// that was sent after the last reply of its successor.
+bool record_disk(leader_actor* self, tracked_follower& follower,
+                 message::AppendReply::Reader reply) {
   follower_disk::report disk{
       reply.getDiskId(),   reply.getIncarnation(),
       reply.getDiskFull(), reply.getRecovering() && !mutant(bug::recovering_counted),
       reply.getAddedAt(),  reply.getVotesIntact()};
   const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
-  if (is_other_disk && reply.getRecovering()) {
+  if (is_other_disk && (reply.getRecovering() || self->state.rounds.sent_at(reply.getRound()) >
+                                                     follower.contact.last_reply_at())) {
     follower.disk.on_replaced(!reply.getLastVoteIntact());
     follower.progress.on_log_lost();
     follower.contact.forget_round();
@@ -267,6 +272,9 @@ bool record_disk(tracked_follower& follower, message::AppendReply::Reader reply)
     // Only the mutant gets here: the reply counts, but the follower keeps the current disk.
     disk.id = follower.disk.id();
     disk.recovering = follower.disk.is_recovering();
+  } else if (disk.recovering && follower.disk.id() != 0 &&
+             disk.incarnation != follower.disk.incarnation()) {
+    follower.progress.on_log_lost();  // A recovering replica does not notice a rollback itself.
   }
   follower.disk.on_report(disk);
   return true;
@@ -355,7 +363,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (from.epoch > self->epoch())
     return follower->is_removed() ? reply_effect::none : reply_effect::newer_epoch;
   if (from.epoch < self->epoch()) return reply_effect::none;
-  if (!record_disk(*follower, reply)) return reply_effect::none;
+  if (!record_disk(self, *follower, reply)) return reply_effect::none;
   follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
   record_round(self, *follower, reply);
   const log_index match{mutant(bug::leader_counts_sent) ? follower->progress.next().previous().value

@@ -6,6 +6,7 @@
 #include "actors/replica/snapshots/snapshot_upload.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
+#include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
 #include <algorithm>
@@ -103,6 +104,26 @@ void start(leader_actor* self, const tracked_follower& peer) {
       {follower, std::make_shared<snapshot_upload>(*self, options, std::move(source)), is_witness});
 }
 
+/// Verifies a snapshot that a follower has rejected. The follower's own disk may be at fault, and
+/// the leader could not restart without its snapshot. Only the newest snapshot is ever sent again.
+void discard_if_corrupted(leader_actor* self, const snapshot_id& id) {
+  auto& manager = *self->store().snapshots;
+  const auto* info = manager.request_sendable();
+  if (info == nullptr || info->id != id) return;
+  self->run_job(
+      lane::bulk,
+      [files = manager.files(), path = snapshot_manager::path_of(*manager.files(), *info)] {
+        const auto read = retry_if_corrupted([&] {
+          return read_snapshot(*files->storage, path,
+                               {[](auto) {}, [](auto, auto) { return true; }});
+        });
+        return !read && read.error().code == errc::corrupted;
+      },
+      [self, id](bool is_corrupted) {
+        if (is_corrupted && !self->is_ending()) self->store().snapshots->discard(id);
+      });
+}
+
 void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, const sender& from) {
   auto* transfer = find_transfer(self, from.node);
   if (from.epoch != self->epoch() || transfer == nullptr || !transfer->upload->is_active()) return;
@@ -110,7 +131,7 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   upload.handle_reply(reply);
   if (upload.current_state() == upload_state::corrupted) {
     coverage_mark(coverage_point::snapshot_rejected);
-    if (!transfer->is_witness) self->store().snapshots->discard(upload.id());
+    if (!transfer->is_witness) discard_if_corrupted(self, upload.id());
     finish(self, *transfer);
   } else if (upload.current_state() == upload_state::installed) {
     transfer->catch_up_index = self->log().last_index();

@@ -203,6 +203,21 @@ TEST_F(CatchUp, LeaderReplacesSnapshotThatFollowerRejects) {
   cluster_.finish();
 }
 
+TEST_F(CatchUp, LeaderKeepsAnIntactSnapshotThatFollowerRejects) {
+  auto& away = cluster_.sim().node(a_follower());
+  away.crash();
+  cluster_.sim().run_for(8s);
+  away.start();
+  run_until_reached(coverage_point::snapshot_transfer_started);
+  cluster_.sim().play({{{0s, 1s, fault_kind::flip_bits, {away.name()}, 1.0}}});
+  run_until_reached(coverage_point::snapshot_rejected);
+  cluster_.sim().run_for(1s);
+  for (const auto& file : cluster_.sim().node(cluster_.leader()).disk().list("lists/snapshots"))
+    EXPECT_FALSE(file.ends_with(".damaged")) << file;
+  cluster_.heal_and_expect_progress();
+  cluster_.finish();
+}
+
 // Power is lost after a received snapshot was renamed into place but before the log was reset.
 TEST_F(CatchUp, StartsFromInstalledSnapshotAheadOfLog) {
   const auto away = a_follower();

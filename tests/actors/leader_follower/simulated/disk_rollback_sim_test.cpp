@@ -141,6 +141,41 @@ TEST_F(DiskRollback, CopyOfAnotherReplicaDoesNotVoteTwice) {
   expect_nothing_lost();
 }
 
+// Without c, the leader cannot admit the empty disk of b.
+TEST_F(DiskRollback, ReplacesAnEmptyDiskThatIsStillRecovering) {
+  const auto backup = back_up(b_);
+  node(c_).kill();
+  node(b_).restart_empty();
+  sim().run_for(1s);
+  node(b_).kill();
+  node(b_).disk().restore(backup, false);
+  for (const auto& name : {b_, c_}) node(name).start();
+  sim().run_for(2s);
+  EXPECT_EQ(reached(coverage_point::disk_rolled_back), 2u) << "the service and the metadata group";
+  expect_counts_for_quorum(b_);
+  expect_nothing_lost();
+}
+
+TEST_F(DiskRollback, RepeatsTheCopyForAReplicaThatIsStillRecovering) {
+  node(c_).kill();
+  node(b_).restart_empty();
+  ASSERT_TRUE(sim().run_until(
+      [&] {
+        auto found = load_recovery_state(*cluster_.disk_of(b_), "lists/MANIFEST");
+        return found && found->kind == recovery_kind::recovering;
+      },
+      1s));
+  const auto backup = node(b_).disk().back_up();
+  sim().run_for(1s);
+  node(b_).kill();
+  node(b_).disk().restore(backup, false);
+  for (const auto& name : {b_, c_}) node(name).start();
+  expect_counts_for_quorum(b_);
+  expect_nothing_lost();
+  EXPECT_EQ(reached(coverage_point::disk_rolled_back), 0u)
+      << "b was admitted with an incomplete log";
+}
+
 TEST(CopiedDirectory, FromBeforeTheFirstStartOfTheGroupCountsAsEmpty) {
   sim_cluster cluster{{.seed = test_seed()}};
   auto& world = cluster.sim();

@@ -236,15 +236,27 @@ void anti_entropy::check_own_origin(const peer_state& remote) {
 }
 
 /// A retiring replica may have the only copy of some entries, and is never initialized again.
+///
+/// So may an uninitialized replica. If a and b were restored from copies and have compacted their
+/// logs, each waits for the other's entries. They first fetch what the initialized replicas have.
 bool anti_entropy::may_provide_snapshots() const {
-  return store_.log().is_initialized() || peers_.local_role() == replica_role::retiring;
+  if (store_.log().is_initialized() || peers_.local_role() == replica_role::retiring) return true;
+  const auto is_merged = [this](const peer_state& each) {
+    return !each.initialized || !peers_.is_reachable(each) ||
+           (each.first_contact_vector &&
+            store_.log().durable_vector().covers(*each.first_contact_vector));
+  };
+  return peers_.local_role() == replica_role::replica &&
+         std::ranges::all_of(peers_.all(), is_merged);
 }
 
 /// Offers a snapshot only after this replica has applied the peer's entries. An old copy of a disk
 /// may hold counter increments that were reset here long ago, and merging a snapshot first would
 /// count these increments again. The wait is bounded, because the peer may have compacted its log.
 bool anti_entropy::should_offer_snapshot(const channel& to) const {
-  if (!may_provide_snapshots() || !to.entries.needs_snapshot()) return false;
+  // The vector of a silent peer is outdated, and its requests for chunks would not arrive.
+  if (!to.entries.needs_snapshot() || !peers_.is_reachable(to.remote) || !may_provide_snapshots())
+    return false;
   const auto& peer_entries = to.remote.first_contact_vector;
   return (peer_entries && store_.records().applied().covers(*peer_entries)) ||
          self_.now() - *to.remote.vector_known_since >=

@@ -135,6 +135,33 @@ TEST(LeaderlessDisks, AReplicaThatInstallsASnapshotFailsNoRequest) {
   load.expect_total_at("a");
 }
 
+TEST(LeaderlessDisks, RestoredReplicasWithCompactedLogsExchangeSnapshots) {
+  simulated_cluster cluster{leaderless_options(2), counter_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto& node : cluster.nodes()) {
+    add(cluster, node, "x", one_replica);
+    for (int i = 0; i < 100; ++i) add(cluster, node, std::string(20'000, 'n'), one_replica);
+    cluster.advance(1s);
+    cluster.node(node).crash();
+    cluster.node(node).disk().restore(cluster.node(node).disk().back_up(), /*copied=*/true);
+    cluster.node(node).start();
+  }
+  cluster.network().heal();
+  ASSERT_TRUE(wait_until_serving(cluster, 2, 20s));
+  EXPECT_TRUE(was_logged(cluster, "installed a snapshot"));
+  EXPECT_EQ(get(cluster, "a", "x"), 2);
+}
+
+TEST(LeaderlessDisks, AReplicaThatOnePeerCannotHearFetchesNoSnapshot) {
+  simulated_cluster cluster{leaderless_options(3), counter_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  cluster.world().play({{{0s, 1h, fault_kind::cut_one_way, {"b", "a"}}}});
+  for (int i = 0; i < 100; ++i) add(cluster, "c", std::string(20'000, 'n'));
+  cluster.advance(10s);
+  EXPECT_FALSE(was_logged(cluster, "cannot fetch the snapshot"));
+}
+
 TEST(LeaderlessDisks, OneFullDiskRejectsWritesOnlyIfTheQuorumNeedsThatDisk) {
   simulated_cluster cluster{leaderless_options(3), kv::make_service};
   ASSERT_TRUE(wait_until_serving(cluster));

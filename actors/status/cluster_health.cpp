@@ -144,8 +144,7 @@ class partition_assessor {
     if (is_raft && row != nullptr) add_absent_voters(*row);
     count_replicas();
     health_.needed = service_.quorum_of(health_.voters);
-    health_.is_frozen = row != nullptr && (row->step == move_step::frozen ||
-                                           (row->surviving_disk != 0 && !health_.leader));
+    health_.is_frozen = is_raft && row != nullptr && awaits_recovery(*row);
     health_.cannot_commit =
         health_.leader && reports_[*health_.leader] && reports_[*health_.leader]->getCannotCommit();
     const bool is_split = !is_raft && !service_.has_holder() && !has_linked_quorum();
@@ -165,6 +164,17 @@ class partition_assessor {
  private:
   bool is_reachable(std::size_t node) const {
     return nodes_[node].presence != node_presence::unreachable;
+  }
+
+  /// A group whose first start waits for a node that has left the cluster needs a recovery too.
+  bool awaits_recovery(const assignment& row) const {
+    if (row.step == move_step::frozen) return true;
+    if (health_.leader) return false;
+    const auto has_left = [this](node_id node) { return layout_.view->find(node) == nullptr; };
+    return row.surviving_disk != 0 ||
+           (std::ranges::count(health_.replicas, message::Role::BOOTSTRAP, &replica_health::role) >
+                0 &&
+            std::ranges::any_of(row.involved_nodes(), has_left));
   }
 
   /// Returns the leader or holder with the highest epoch. Another replica's word counts only for a

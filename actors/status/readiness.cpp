@@ -36,6 +36,17 @@ bool hears_majority(const node_snapshot& view, const assignment& row) {
   return 2 * heard > std::ssize(row.replicas);
 }
 
+/// Returns true if a link is cut, but the node reaches `executor`, which reaches a majority of
+/// `row`.
+bool reaches_majority_through(const node_snapshot& view, const assignment& row, node_id executor) {
+  const auto found = std::ranges::find(view.peers, executor, &node_status::node);
+  const auto linked = std::ranges::count_if(row.replicas, [&](node_id each) {
+    return view.deaf_to.contains(each) && are_linked(view, executor, each);
+  });
+  return found != view.peers.end() && found->state == node_state::alive &&
+         are_linked(view, view.node, executor) && 2 * linked > std::ssize(row.replicas);
+}
+
 /// Returns the reason why the node cannot pass requests to the replicas `row` of the group `name`.
 /// `local` is the status of the node's proxy or moving replica, or null.
 std::string forwarding_unready_reason(const node_snapshot& view, const std::string& name,
@@ -51,6 +62,7 @@ std::string forwarding_unready_reason(const node_snapshot& view, const std::stri
         (status.getRole() == message::Role::PROXY && status.getReason().size() > 0) ||
         status.getReason() == unfinished_restore_reason)
       return reason;
+    if (reaches_majority_through(view, row, node_id_of(status.getLeader().cStr()))) return {};
   }
   return hears_majority(view, row) ? "" : name + ": no majority of the replicas is reachable";
 }
@@ -87,7 +99,8 @@ bool lacks_write_quorum(const node_snapshot& view, const assignment& row, const 
   const auto group = view.cluster->placements.find(std::string{status.getName()});
   return group != view.cluster->placements.end() &&
          group->second.kind == group_kind::multi_writer && status.getAcknowledge() != "async" &&
-         !status.hasReason() && !hears_majority(view, row);
+         !status.hasReason() && !hears_majority(view, row) &&
+         !reaches_majority_through(view, row, node_id_of(status.getLeader().cStr()));
 }
 
 /// Returns the reason why a cut link stops this node's requests to `service`, or an empty string.

@@ -237,11 +237,13 @@ void add_metadata_findings(const cluster_health& health, std::vector<finding>& f
   if (auto failed = explain_commit_failure(health, group.group, "the metadata group has"))
     return found.push_back(
         {health_level::degraded, failed->reason + "; joins and moves wait", failed->next_step});
-  const auto recovering =
-      names_where(health, [&](std::size_t i) { return group.group.replicas[i].is_recovering; });
-  if (!group.controller.empty() && !recovering.empty())
+  const auto behind = names_where(health, [&](std::size_t i) {
+    const auto& replica = group.group.replicas[i];
+    return replica.is_recovering || (replica.is_behind && replica.lag_entries > 0);
+  });
+  if (!group.controller.empty() && !behind.empty())
     found.push_back({health_level::degraded,
-                     "the metadata group is not up to date on " + join_names(recovering),
+                     "the metadata group is not up to date on " + join_names(behind),
                      catch_up_advice});
   if (!group.controller.empty()) return;
   const auto is_starting_or_unknown = [](const node_health& each) {

@@ -391,7 +391,7 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
       ->expected(2, 5);
   call->footer(call_help_text(application));
   for (const auto* each : {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters",
-                           "entities", "pending", "losses", "settings", "users"})
+                           "entities", "pending", "losses", "settings", "users", "recover"})
     parser.find_command(each)->add_option(
         "--admin", cli.admin,
         "The admin address of any node, HOST:PORT. Needs no configuration file");

@@ -155,7 +155,7 @@ void saga::deliver(mark_kind kind) {
 }
 
 void desk::on(Once::Reader once, Total::Builder) {
-  outside_->fencing_tokens[outside_->now()] = start_context().epoch.value;
+  outside_->fencing_tokens[{outside_->now(), node().name}] = start_context().epoch.value;
   perform(once.getJob());
   ++outside_->executions[once.getJob().getId()];
 }

@@ -23,8 +23,8 @@ struct outside_world {
   std::function<duration()> now;
   std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
   std::map<std::uint64_t, std::set<std::string>> effect_ids;
-  /// The singleton's epoch at the start of each of its handlers, by virtual time.
-  std::map<duration, std::uint64_t> fencing_tokens;
+  /// The singleton's epoch at the start of each of its handlers, by virtual time and node.
+  std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
 };
 
 enum class mark_kind : std::uint64_t {

@@ -183,7 +183,7 @@ std::string audit_leases(deployment& cluster) {
       std::ranges::is_sorted_until(tokens, {}, [](const auto& each) { return each.second; });
   if (older != tokens.end() && is_safe(*cluster.config().find_singleton("desk")))
     return fmt::format("a replaced singleton has run a handler\n  epoch {} at {:.6f}",
-                       older->second, older->first / 1.0s);
+                       older->second, older->first.first / 1.0s);
   for (const auto& service : cluster.config().services)
     if (const auto overlaps = cluster.addresses.overlaps();
         service.addresses && is_safe(*service.addresses) && !overlaps.empty())

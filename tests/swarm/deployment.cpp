@@ -139,6 +139,10 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
     for (auto& each : started->services) each.addresses.reset();
     return make_program(application, *started)(system, node);
   }
+  // Slow handlers run ahead of the simulation, and so beyond the end of their process.
+  std::erase_if(outside.fencing_tokens, [&](const auto& each) {
+    return each.first.second == node->name && each.first.first > world_.now();
+  });
   node->settings->start_again = [this, &host, start = host.start_count()] {
     world_.after({}, [&host, start] {
       if (!host.running() || host.start_count() != start || host.stopping()) return;

@@ -78,6 +78,8 @@ std::string find_broken_replica_of(deployment& cluster, const std::string& group
     if (!row.is_moving() && state.entries_digest == 0 &&
         !std::ranges::is_permutation(state.members.first(state.voters), row.replicas))
       return fmt::format("the voters of {} on {} differ from the assignment", group, name);
+    if (compares_records && state.role == "catching up")
+      return name + " counts for no quorum of " + group;
     if (compares_records && !state.witness) digests.insert(replica->state_digest());
   }
   return digests.size() > 1 ? "the replicas of " + group + " hold different records" : "";

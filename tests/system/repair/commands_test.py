@@ -183,7 +183,7 @@ class Recovery(unittest.TestCase):
                 found = cluster.wait_for_finding("unavailable", "kv has lost its quorum, because b and c lost their disks")
             self.assertIn("recover", found["next_step"])
             cluster.command("status", code=1)
-            cluster.command("recover --yes")
+            cluster.command(f"recover --yes --admin 127.0.0.1:{cluster.ports['a']}")
             cluster.wait_until_healthy("a")
             cluster.check_values(keys, "c")
 

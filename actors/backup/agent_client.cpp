@@ -74,11 +74,7 @@ status agent_client::connect() {
   // The nodes learn of a move at different times.
   for (int round = 0; round < describe_rounds_max && has_mixed_assignments(); ++round) {
     wait(describe_interval);
-    stored_.clear();
-    versions_.clear();
-    for (const auto& node : reserved_)
-      if (const auto description = call(node, step::DESCRIBE, [](auto) {}))
-        if (auto added = add_description(node, *agent_reply{*description}); !added) return added;
+    if (auto refreshed = refresh_placement(); !refreshed) return refreshed;
   }
   if (!reserved_.empty()) return done{};
   return failure{errc::unreachable,
@@ -86,6 +82,17 @@ status agent_client::connect() {
                      ? "no node has an admin address"
                      : "no node is reachable; " + unreachable_.front() +
                            "; if these nodes have left the cluster, pass --admin HOST:PORT"};
+}
+
+status agent_client::refresh_placement() {
+  versions_.clear();
+  for (const auto& node : reserved_) {
+    const auto description = call(node, step::DESCRIBE, [](auto) {});
+    if (!description) continue;
+    stored_.erase(node);
+    if (auto added = add_description(node, *agent_reply{*description}); !added) return added;
+  }
+  return done{};
 }
 
 void agent_client::keep_alive() const {

@@ -65,6 +65,8 @@ class agent_client {
   /// Reserves the reachable nodes and learns their services. Fails if no node is reachable, a node
   /// refuses the client or is reserved, or the nodes disagree about a service.
   status connect();
+  /// Asks the nodes again which partitions they store, because a replica may have moved.
+  status refresh_placement();
 
   void wait(std::chrono::milliseconds delay) const { transport_.wait(delay); }
   /// Renews the reservations, which expire after a minute without a request.

@@ -132,7 +132,10 @@ class restore_run {
   /// With several writers, a replica that lags could appear empty or lack the marker, and erasing
   /// an earlier attempt at such a replica would spare some records.
   status synchronize() {
-    return retry([this] { return synchronize_replicas(agents_, partitions_); });
+    return retry([this] {
+      const auto refreshed = agents_.refresh_placement();
+      return refreshed ? synchronize_replicas(agents_, partitions_) : refreshed;
+    });
   }
 
   status seal() {

@@ -53,8 +53,10 @@ class backup_run {
         agents_.partitions([](auto&, const service_layout& each) { return each.has_entities; });
     if (with_entities.size() <= 1) return done{};  // One snapshot is consistent with itself.
     status cut = done{};
-    for (int attempt = 0; attempt < cut_attempts_max; ++attempt)
+    for (int attempt = 0; attempt < cut_attempts_max; ++attempt) {
       if ((cut = pin_consistent_cut(with_entities))) return cut;
+      if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
+    }
     if (auto allowed =
             tolerate("the messages between entities cannot be paused: " + cut.error().text);
         !allowed)

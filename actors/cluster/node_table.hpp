@@ -14,7 +14,7 @@ struct node_facts {
   std::size_t host = 0;  ///< Equal for the nodes of one host.
   std::size_t zone = 0;  ///< Equal for the nodes of one zone, and below node_table::zone_count().
   std::int64_t weight = 1;
-  unsigned priority = 0;  ///< 0 for a witness, which never leads.
+  unsigned priority = 0;  ///< 0 for a witness, which cannot lead.
   bool is_witness = false;
   node_membership membership = node_membership::leaving;
   bool is_present = false;

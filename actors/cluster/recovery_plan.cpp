@@ -51,7 +51,7 @@ bool can_lead(const std::string& node, const surviving_replicas& replicas, const
   const auto own = replicas.at(node);
   const bool is_leader = own.getRole() == message::Role::LEADER;
   if (!counts_for_majority(own) || own.getRole() == message::Role::WITNESS || own.getQuorumLost() ||
-      (row.surviving_disk != 0 && !is_leader))
+      own.getIncomplete() || (row.surviving_disk != 0 && !is_leader))
     return false;
   std::size_t voters = 0;
   std::size_t votes = 0;

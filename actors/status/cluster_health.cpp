@@ -283,7 +283,8 @@ class partition_assessor {
       bool may_lead = true;
       for (const auto member : reports_[i]->getMembers())
         if (member.getName() == nodes_[i].name)
-          may_lead = member.getPriority() > 0 && member.getKind() != "witness";
+          may_lead = member.getPriority() > 0 && member.getKind() != "witness" &&
+                     !reports_[i]->getIncomplete();
       best = std::max(best, std::optional{std::tuple{reports_[i]->getLastEpoch(),
                                                      reports_[i]->getLastIndex(), may_lead, i}});
     }

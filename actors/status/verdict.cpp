@@ -82,10 +82,10 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   if (const auto at = partition.blocking_voter)
     return finding{
         level,
-        fmt::format("{} no leader, because only {}, which never leads, has the newest entries",
+        fmt::format("{} no leader, because only {}, which cannot lead, has the newest entries",
                     subject, health.nodes[*at].name),
-        "wait a few seconds; if nothing changes, raise that node's priority and restart it, or if "
-        "it is a witness, run " +
+        "wait a few seconds; if nothing changes and that node has priority 0, raise the priority "
+        "and restart the node; otherwise run " +
             recover_command(health)};
   if (partition.cannot_commit && recovering.empty())
     return finding{level, subject + " no quorum: " + partition.reason,

@@ -370,7 +370,7 @@ void cluster_operator::follow_advice() {
     return add_node(false);
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);
-    if (status.find("only " + name + ", which never leads") == status.npos ||
+    if (status.find("only " + name + ", which cannot lead") == status.npos ||
         !keys.contains("priority") || keys["priority"] != "0")
       continue;
     keys.erase("priority");

@@ -273,6 +273,28 @@ void expect_restorable(const std::string& file, cluster_options options, std::in
 
 class ElasticBackup : public testing::TestWithParam<replication_pattern> {};
 
+TEST_P(ElasticBackup, RestoresWhileTheReplicasMove) {
+  simulated_cluster source{three_replicas_of(GetParam(), 3), counter_service};
+  ASSERT_TRUE(source.wait_for_moves());
+  ASSERT_EQ(increment_numbered(source.client_at("a"), 1), numbered_counters);
+  const auto file = backup_of(source);
+  simulated_cluster target{three_replicas_of(GetParam(), 4), counter_service};
+  ASSERT_TRUE(target.wait_for_moves());
+  backup::restore_options options{1, {counter_service()}};
+  options.on_progress = [&, is_drained = false](auto phase, const auto&) mutable {
+    if (phase != backup::restore_phase::writing || std::exchange(is_drained, true)) return;
+    target.drain("a");
+    EXPECT_TRUE(target.wait_for_moves());
+  };
+  const auto restored =
+      backup::restore_backup(agents_of(target),
+                             {"the file", file.size(),
+                              [&](auto offset, auto count) { return file.substr(offset, count); }},
+                             options);
+  ASSERT_TRUE(restored) << restored.error().text;
+  EXPECT_EQ(increment_numbered(target.client_at("b"), 2), numbered_counters);
+}
+
 TEST_P(ElasticBackup, CoversAClusterThatGrowsAndRestoresUnderAnotherReplicationFactor) {
   simulated_cluster source{three_replicas_of(GetParam(), 3), counter_service};
   ASSERT_TRUE(source.wait_for_moves());

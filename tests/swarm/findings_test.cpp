@@ -170,5 +170,14 @@ TEST(Findings, TheRemovalOfAReplicaSurvivesAPowerFailureOfAllNodes) {
   expect_no_finding(plan);
 }
 
+TEST(Findings, ANodeIsNotReadyIfItCannotKnowWhetherItsExecutorHasAQuorum) {
+  auto plan = plan_for(
+      "abc", {{"service.kv",
+               {{"replication", "'leaderless'"}, {"acknowledge", "'async'"}, {"reads", "'all'"}}}});
+  plan.faults = {{0s, lasting, fault_kind::cut_one_way, {"a", "c"}},
+                 {1s, lasting, fault_kind::cut_one_way, {"b", "a"}}};
+  expect_no_finding(plan, 1);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

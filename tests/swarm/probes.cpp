@@ -106,6 +106,15 @@ bool lacks_address(deployment& cluster) {
          cluster.addresses.holders().empty();
 }
 
+/// A serving node stays ready when another node dies. But a node that does not hear a running
+/// replica cannot know whether that replica takes part in quorums.
+bool hears_all_running_nodes(deployment& cluster, const std::string& name) {
+  auto& world = cluster.world();
+  return std::ranges::none_of(cluster.reachable(), [&](const auto& other) {
+    return world.network().is_cut(world.node(other).index(), world.node(name).index());
+  });
+}
+
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
   const auto verdict = cluster.console().findings().front();
   const auto failed = std::ranges::find_if(probes, [&](const auto& each) {
@@ -171,7 +180,7 @@ std::string find_false_signal(deployment& cluster) {
       if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served())
         return "a node is ready, but does not serve " + each.describe();
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
-        find_broken_replica(cluster).empty())
+        hears_all_running_nodes(cluster, name) && find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;
   }
   return {};

@@ -283,7 +283,7 @@ TEST_P(ElasticBackup, RestoresWhileTheReplicasMove) {
   backup::restore_options options{1, {counter_service()}};
   options.on_progress = [&, is_drained = false](auto phase, const auto&) mutable {
     if (phase != backup::restore_phase::writing || std::exchange(is_drained, true)) return;
-    target.drain("a");
+    target.set_membership("a", node_membership::draining);
     EXPECT_TRUE(target.wait_for_moves());
   };
   const auto restored =

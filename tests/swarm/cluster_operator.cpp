@@ -19,6 +19,15 @@ std::string secret_of(const std::string& user) {
   return user + std::string(40, '.');
 }
 
+/// Returns true if a node cannot leave, because `recover` has left too few others for its replicas.
+bool lacks_successor(const cluster_view& view) {
+  const auto active = std::ranges::count(view.nodes, node_membership::active, &peer::membership);
+  return active < std::ssize(view.nodes) &&
+         std::ranges::any_of(view.placements, [&](const auto& each) {
+           return each.second.replication_factor > active;
+         });
+}
+
 }  // namespace
 
 const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::table() {
@@ -366,7 +375,9 @@ void cluster_operator::follow_advice() {
   if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
-  if (status.starts_with("unavailable") && status.find("add one with run --join") != status.npos)
+  if (status.find("a recovery has not finished") == status.npos &&
+      (status.starts_with("unavailable") || lacks_successor(*cluster_.view())) &&
+      status.find("add one with run --join") != status.npos)
     return add_node(false);
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);

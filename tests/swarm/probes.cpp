@@ -115,6 +115,15 @@ bool hears_all_running_nodes(deployment& cluster, const std::string& name) {
   });
 }
 
+/// The verdict describes one moment, but a request retries until its timeout. Both are right if a
+/// replica on a failing disk has come and gone in that time.
+bool is_flapping(deployment& cluster) {
+  const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
+  return std::ranges::any_of(cluster.world().timeline().entries(), [since](const auto& each) {
+    return each.time > since && each.message.starts_with("child_restarts");
+  });
+}
+
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
   const auto verdict = cluster.console().findings().front();
   const auto failed = std::ranges::find_if(probes, [&](const auto& each) {
@@ -124,7 +133,7 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
                                    (node && node->membership == node_membership::active));
   });
   if (verdict.level == health_level::unavailable)
-    return failed == probes.end() && !lacks_address(cluster)
+    return failed == probes.end() && !lacks_address(cluster) && !is_flapping(cluster)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
                : "";
   for (const auto& probe : probes)

@@ -298,6 +298,9 @@ class trial {
     auto target = plan_;
     if (backup.has_second_version) set_version(target.file, true);
     cluster_operator admin{restored_.emplace(target)};
+    // The backup contains the gaps between the messages that the origin has lost.
+    restored_->damage.has_lost_commits =
+        !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
     require_soon(
         *restored_, "start", [this] { return find_unready_node(*restored_); },
         timeout_of(cluster_));

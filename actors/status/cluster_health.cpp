@@ -291,6 +291,13 @@ class partition_assessor {
     return best && !std::get<2>(*best) ? std::optional{std::get<3>(*best)} : std::nullopt;
   }
 
+  bool is_serving(std::size_t node) const {
+    const auto& replica = health_.replicas[node];
+    return is_voter_[node] && is_reachable(node) && !replica.is_recovering &&
+           (is_working_role(replica.role) || replica.is_moving ||
+            replica.role == message::Role::UNKNOWN);
+  }
+
   void count_replicas() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
@@ -302,9 +309,7 @@ class partition_assessor {
       replica.is_behind =
           replica.is_recovering || (replica.is_member && !replica.is_moving && nodes_[i].status &&
                                     (replica.is_behind || !works));
-      if (is_voter_[i] && is_reachable(i) && !replica.is_recovering &&
-          (works || replica.is_moving || replica.role == message::Role::UNKNOWN))
-        ++health_.serving;
+      if (is_serving(i)) ++health_.serving;
       if (replica.is_member && (replica.is_behind || !is_reachable(i)))
         health_.level = health_level::degraded;
     }
@@ -326,9 +331,9 @@ class partition_assessor {
     for (std::size_t i = 0; i < nodes_.size(); ++i)
       if (is_voter_[i]) positions[voters.emplace_back(node_id_of(nodes_[i].name))] = i;
     return std::ranges::any_of(voters, [&](node_id executor) {
-      return is_reachable(positions[executor]) &&
+      return is_serving(positions[executor]) &&
              service_.is_linked_to_quorum(executor, voters, [&](node_id x, node_id y) {
-               return is_reachable(positions[y]) && hears(positions[x], positions[y]);
+               return is_serving(positions[y]) && hears(positions[x], positions[y]);
              });
     });
   }

@@ -298,6 +298,7 @@ class trial {
     auto target = plan_;
     if (backup.has_second_version) set_version(target.file, true);
     cluster_operator admin{restored_.emplace(target)};
+    skip_past_clock_jumps(*restored_);
     // The backup contains the gaps between the messages that the origin has lost.
     restored_->damage.has_lost_commits =
         !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
@@ -305,7 +306,6 @@ class trial {
         *restored_, "start", [this] { return find_unready_node(*restored_); },
         timeout_of(cluster_));
     require("restore", admin.restore(backup));
-    skip_past_clock_jumps(*restored_);
     require_progress(*restored_, admin, "restore", backlog());
     require("restore", audit_tallies(record_, cluster_, *restored_, backup.started_at));
   }

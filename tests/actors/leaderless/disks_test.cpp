@@ -137,7 +137,7 @@ TEST(LeaderlessDisks, AReplicaThatInstallsASnapshotFailsNoRequest) {
 
 TEST(LeaderlessDisks, RestoredReplicasWithCompactedLogsExchangeSnapshots) {
   simulated_cluster cluster{leaderless_options(2), counter_service};
-  ASSERT_TRUE(wait_until_serving(cluster));
+  ASSERT_TRUE(wait_until_serving(cluster, 2));
   cluster.network().isolate({"a"});
   for (const auto& node : cluster.nodes()) {
     add(cluster, node, "x", one_replica);

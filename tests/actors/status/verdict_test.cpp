@@ -133,6 +133,14 @@ TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {
   EXPECT_THAT(verdict(), HasSubstr("read the events"));
 }
 
+TEST_F(Verdict, CountsNoLinkToAReplicaThatHasLostItsData) {
+  kv().replication = replication_pattern::leaderless;
+  report("a", "ac", replica("replica", "a"));
+  report("b", "b", replica("replica", "b"));
+  report("c", "ac", replica("recovering", "a"));
+  EXPECT_THAT(verdict(), HasSubstr("the replicas cannot reach each other"));
+}
+
 TEST_F(Verdict, IgnoresALeaderWithoutAMajority) {
   report("c", "c", raft("leader", "c"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum, because nodes a and b are "

@@ -173,7 +173,10 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   // After a restore of all directories, no replica is initialized, although the logs have data.
   // In a forced recovery, the operator has accepted that the survivors may have none.
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
-  const bool lacks_data = group_.existing && !is_recovered && log.last_index().is_none();
+  // A directory that has served before is not missing, even if a power failure has taken all
+  // entries.
+  const bool is_new = log.last_index().is_none() && log.changes().vote().epoch.is_none();
+  const bool lacks_data = group_.existing && !is_recovered && is_new;
   if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
     bootstrap();
   return false;

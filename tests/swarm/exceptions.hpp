@@ -6,16 +6,21 @@
 
 namespace understudy::swarm {
 
+/// "One account for memory, and one scheduler for time": a leader accepts more writes than its
+/// disks can commit in time, instead of rejecting them early. Returns true if `plan` may cause
+/// that. With tight limits, each entry needs a disk access of its own, so slow disks fall minutes
+/// behind.
+inline bool overloads_disks(const scenario& plan) {
+  return plan.has_tight_limits &&
+         std::ranges::any_of(plan.disk_slowdowns, [](const auto& each) { return each.second > 2; });
+}
+
 /// "A node that does not serve gives way, on any network": the verdict and /readyz follow
 /// heartbeats, and so miss a disk or a link that stays slow or lossy. Returns true if `plan` has
 /// such a fault. The signals are then checked only after its end.
 inline bool is_truth_deferred(const scenario& plan) {
   using enum fault_kind;
-  // With tight limits, each entry needs a disk access of its own, and slow disks fall
-  // minutes behind.
-  if (plan.has_tight_limits &&
-      std::ranges::any_of(plan.disk_slowdowns, [](const auto& each) { return each.second > 2; }))
-    return true;
+  if (overloads_disks(plan)) return true;
   return std::ranges::any_of(plan.faults, [](const fault& each) {
     constexpr std::array kinds{slow_disk,  hang_disk,    loss,     corrupt,   delay,
                                delay_tail, delay_spikes, throttle, hold_large};

@@ -1,5 +1,6 @@
 #include "tests/swarm/probes.hpp"
 
+#include "runtime/cluster/link_table.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "tests/swarm/workload.hpp"
 
@@ -111,7 +112,12 @@ bool lacks_address(deployment& cluster) {
 bool hears_all_running_nodes(deployment& cluster, const std::string& name) {
   auto& world = cluster.world();
   return std::ranges::none_of(cluster.reachable(), [&](const auto& other) {
-    return world.network().is_cut(world.node(other).index(), world.node(name).index());
+    const bool is_clogged =
+        cluster.damage.faults.contains(fault_kind::clog) &&
+        std::ranges::count(world.node(name).context()->links->deaf_to(node_id_of(other)),
+                           node_id_of(name)) > 0;
+    return is_clogged ||
+           world.network().is_cut(world.node(other).index(), world.node(name).index());
   });
 }
 
@@ -188,6 +194,7 @@ std::string find_false_signal(deployment& cluster) {
     for (const auto& each : probes)
       if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served())
         return "a node is ready, but does not serve " + each.describe();
+    if (reason.starts_with("counter: ")) continue;  // No probe reaches the service of an upgrade.
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         hears_all_running_nodes(cluster, name) && find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;

@@ -227,7 +227,12 @@ class partition_manager final : public supervisor {
     auto& partition = partitions_[index];
     const auto& definition = *partition.definition;
     const auto wanted = wanted_actor(partition);
-    const bool ends_replica = partition.runs_replica() && wanted != *partition.started;
+    // The view may have changed between the failure of an earlier manager and the start of this
+    // one.
+    const bool ends_replica =
+        partition.started
+            ? partition.runs_replica() && wanted != *partition.started
+            : wanted.type != kind::replica && (!partition.stored || partition.stored->has_files);
     partition.started = wanted;
     update_directory(index);
     if (ends_replica && node().disk_space)

@@ -214,6 +214,7 @@ class node_announcer final : public node_actor {
                             "singleton", groups);
     if (groups.empty() && text == view.settings.text) {
       groups_checked_in_ = view.version;
+      node().notices->replace(name(), {});
       return;
     }
     const auto fill = [&](message::ClusterCommand::Builder command) {
@@ -223,11 +224,13 @@ class node_announcer final : public node_actor {
       for (unsigned i = 0; i < placements.size(); ++i)
         write_placement(groups[i], wanted_.placements.at(groups[i]), placements[i]);
     };
-    send(fmt::format("groups {} {}", view.settings.version, view.nodes.size()), fill,
-         [this](const result<std::string>& reply) {
-           if (!reply && reply.error().text != concurrent_change_text)
-             report("cannot add its new services to the cluster: " + reply.error().text);
-         });
+    send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
+      if (reply || reply.error().text == concurrent_change_text) return;
+      const auto problem = "cannot add its new services to the cluster: " + reply.error().text;
+      report(problem);
+      node().notices->replace(
+          name(), {{node().name + " " + problem, "the services then start by themselves"}});
+    });
   }
 
   void check_certificate(const cluster_view& view) {

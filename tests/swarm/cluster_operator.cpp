@@ -381,9 +381,12 @@ void cluster_operator::follow_advice() {
     return add_node(false);
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);
-    if (status.find("only " + name + ", which cannot lead") == status.npos ||
-        !keys.contains("priority") || keys["priority"] != "0")
-      continue;
+    const bool is_named =
+        status.find("only " + name + ", which cannot lead") != status.npos ||
+        status.find(name +
+                    " cannot add its new services to the cluster: no active node may lead") !=
+            status.npos;
+    if (!is_named || !keys.contains("priority") || keys["priority"] != "0") continue;
     keys.erase("priority");
     host.has_changed_file = true;
     cluster_.note("operator: raises the priority of " + name);

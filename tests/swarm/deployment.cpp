@@ -53,13 +53,6 @@ void apply_config(node_context& node, const cluster_config& config) {
   if (node.view()->generation() > 0) node.settings->follow(*node.view());
 }
 
-bool has_electable_voter(const cluster_view& view, const inspected_replica& replica) {
-  return std::ranges::any_of(replica.members.first(replica.voters), [&](node_id each) {
-    return view.find(each) && !view.find(each)->is_witness &&
-           raft::rules::priority_of(each, view.priorities) > 0;
-  });
-}
-
 }  // namespace
 
 deployment::deployment(const scenario& plan)
@@ -104,9 +97,8 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
       state.service != metadata_group_name) {
     const auto* first = config().find_node(host.name());
     const auto& own = machines.at(host.name());
-    if (state.witness ||
-        (first && first->priority == 0 && has_electable_voter(*host.context()->view(), state) &&
-         !own.has_changed_file && own.file.nodes.at(host.name()).contains("priority")))
+    if (state.witness || (first && first->priority == 0 && !own.has_changed_file &&
+                          own.file.nodes.at(host.name()).contains("priority")))
       return "a witness or a node with priority 0 campaigns" + suffix();
   }
   // A leader does not count the time in its handlers against its followers.

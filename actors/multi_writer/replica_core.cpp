@@ -175,7 +175,8 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
   // A directory that has served before is not missing, even if a power failure has taken all
   // entries.
-  const bool is_new = log.last_index().is_none() && log.changes().vote().epoch.is_none();
+  const bool is_new = log.last_index().is_none() &&
+                      (log.changes().vote().epoch.is_none() || log.directory_id() != 0);
   const bool lacks_data = group_.existing && !is_recovered && is_new;
   if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
     bootstrap();

@@ -54,6 +54,7 @@ struct Heartbeat {
   viewVersion @4 :UInt64;    # The version of the sender's committed cluster view, or 0.
   diskRoom @5 :Int64 = 0x1000000000000000;  # See disk_usage::room().
   unheard @6 :List(UInt64);  # The nodes whose heartbeats the sender does not receive.
+  unheardBy @7 :List(UInt64);  # The nodes whose heartbeats list the sender in `unheard`.
 
   struct Memory {
     # See memory_report in runtime/node/memory_limit.hpp.

@@ -235,6 +235,10 @@ void heartbeat_monitor::send_heartbeats() {
           auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
           for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
         }
+        if (const auto deaf = node().links->reporters_deaf_to(node().id); !deaf.empty()) {
+          auto list = builder.initUnheardBy(static_cast<unsigned>(deaf.size()));
+          for (unsigned i = 0; i < list.size(); ++i) list.set(i, deaf[i].value);
+        }
         if (!node().memory) return;
         const auto report = node().memory->report();
         auto memory = builder.initMemory();
@@ -286,16 +290,21 @@ void heartbeat_monitor::forget_reports(node_id of) {
 void heartbeat_monitor::record_reports(const monitored_node& target,
                                        message::Heartbeat::Reader heartbeat) {
   if (target.state != node_state::alive) return;
-  std::vector<node_id> unheard;
-  for (const auto each : heartbeat.getUnheard())
-    if (view_->find({each}) != nullptr && unheard.size() < view_->nodes.size())
-      unheard.push_back({each});
+  const auto members_of = [this](capnp::List<std::uint64_t>::Reader ids) {
+    std::vector<node_id> members;
+    for (const auto each : ids)
+      if (view_->find({each}) != nullptr && members.size() < view_->nodes.size())
+        members.push_back({each});
+    return members;
+  };
+  auto unheard = members_of(heartbeat.getUnheard());
   // A node with an older view may not know the nodes that have joined since.
   for (const auto& each : view_->nodes)
     if (each.joined_at > heartbeat.getViewVersion() && each.id != target.identity.id &&
         std::ranges::count(unheard, each.id) == 0)
       unheard.push_back(each.id);
-  node().links->record(target.identity.id, std::move(unheard));
+  node().links->record(target.identity.id, std::move(unheard),
+                       members_of(heartbeat.getUnheardBy()));
   if (node().disk_space)
     node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
   if (!node().memory || !heartbeat.hasMemory()) return;

@@ -228,6 +228,10 @@ class partition_assessor {
       is_voter_[i] = health_.replicas[i].is_member = true;
       ++health_.voters;
     }
+    health_.has_departed_replica =
+        row && !std::ranges::all_of(row->involved_nodes(), [this](node_id each) {
+          return layout_.view->find(each) != nullptr;
+        });
   }
 
   /// The reports are not simultaneous with the view. A node with a newer view may already take part

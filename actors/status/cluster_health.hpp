@@ -122,8 +122,9 @@ struct partition_health {
   std::size_t needed = 1;      ///< The voters that a request needs.
   std::string reason = {};     ///< A replica's own explanation of why the partition is unavailable.
   bool cannot_commit = false;  ///< True if the Raft leader reports that.
-  bool is_quorum_lost = false;  ///< True if only a forced recovery helps.
-  bool is_frozen = false;       ///< True during a forced recovery.
+  bool is_quorum_lost = false;        ///< True if only a forced recovery helps.
+  bool is_frozen = false;             ///< True during a forced recovery.
+  bool has_departed_replica = false;  ///< True if the assignment lists a node that has left.
   /// A witness or a node with priority 0 whose log is longer than that of every possible leader.
   std::optional<std::size_t> blocking_voter = {};
   std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.

@@ -17,14 +17,15 @@ namespace {
 constexpr std::chrono::seconds metadata_election_wait{15};
 constexpr std::chrono::seconds metadata_commit_wait{5};
 
-/// Returns false if the frames of `speaker` may not arrive at `listener`. Only the listener knows,
-/// so the answer is false too if the listener's reports do not arrive at this node.
+/// Returns false if the frames of `speaker` may not arrive at `listener`. This node learns the
+/// state of a link from either end, so the answer is false too if it hears neither.
 bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
   const auto is_deaf = [&](node_id x, node_id y) {
     const auto found = view.deaf_to.find(y);
     return found != view.deaf_to.end() && std::ranges::count(found->second, x) > 0;
   };
-  return !is_deaf(listener, speaker) && !is_deaf(view.node, listener);
+  return !is_deaf(listener, speaker) &&
+         !(is_deaf(view.node, listener) && is_deaf(view.node, speaker));
 }
 
 bool are_linked(const node_snapshot& view, node_id x, node_id y) {

@@ -84,8 +84,8 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
         level,
         fmt::format("{} no leader, because only {}, which cannot lead, has the newest entries",
                     subject, health.nodes[*at].name),
-        "wait a few seconds; if nothing changes and that node has priority 0, raise the priority "
-        "and restart the node; otherwise run " +
+        "wait a few seconds; if that node has priority 0, then raise the priority and restart it; "
+        "if it is a witness and the lost entries cannot return, run " +
             recover_command(health)};
   if (partition.cannot_commit && recovering.empty())
     return finding{level, subject + " no quorum: " + partition.reason,
@@ -109,7 +109,8 @@ std::string outage_advice(const cluster_health& health, const partition_health& 
   // The other voters have lost their data, or have left the cluster.
   const std::size_t intact = std::ranges::count_if(
       partition.replicas, [](const auto& each) { return each.is_member && !each.is_recovering; });
-  if (!is_raft || !has_begun || intact >= partition.needed) return wait_advice;
+  if (is_raft ? !has_begun || intact >= partition.needed : !partition.has_departed_replica)
+    return wait_advice;
   return "wait a few seconds; if nothing changes, run " + recover_command(health);
 }
 

@@ -6,8 +6,9 @@
 
 namespace understudy {
 
-void link_table::record(node_id reporter, std::vector<node_id> unheard) {
+void link_table::record(node_id reporter, std::vector<node_id> unheard, std::vector<node_id> deaf) {
   unheard_by_[reporter] = std::move(unheard);
+  relayed_[reporter] = std::move(deaf);
 }
 
 bool link_table::update(time_point now, duration delay) {
@@ -32,10 +33,18 @@ bool link_table::update(time_point now, duration delay) {
   return std::exchange(counts_, counts) != counts;
 }
 
-std::vector<node_id> link_table::deaf_to(node_id node) const {
+std::vector<node_id> link_table::reporters_deaf_to(node_id node) const {
   std::vector<node_id> deaf;
   for (const auto& [reporter, unheard] : unheard_by_)
     if (std::ranges::count(unheard, node) > 0) deaf.push_back(reporter);
+  return deaf;
+}
+
+std::vector<node_id> link_table::deaf_to(node_id node) const {
+  auto deaf = reporters_deaf_to(node);
+  if (const auto found = relayed_.find(node); found != relayed_.end())
+    for (const auto each : found->second)
+      if (!is_running(each)) deaf.push_back(each);
   return deaf;
 }
 

@@ -21,10 +21,14 @@ namespace understudy {
 
 class link_table {
  public:
-  /// Records the nodes that `reporter`, which may be the local node, does not hear.
-  void record(node_id reporter, std::vector<node_id> unheard);
+  /// Records the nodes that `reporter`, which may be the local node, does not hear, and the nodes
+  /// that have told `reporter` that they do not hear it.
+  void record(node_id reporter, std::vector<node_id> unheard, std::vector<node_id> deaf = {});
   /// Discards the report of a node that the local node no longer hears.
-  void forget(node_id reporter) { unheard_by_.erase(reporter); }
+  void forget(node_id reporter) {
+    unheard_by_.erase(reporter);
+    relayed_.erase(reporter);
+  }
   /// Evaluates the reports. Returns true if the result of cut_links() has changed for any node.
   bool update(time_point now, duration delay);
 
@@ -33,6 +37,8 @@ class link_table {
   /// Returns true if `node` is the local node, or if the local node hears it.
   bool is_running(node_id node) const { return unheard_by_.contains(node); }
   /// Returns the running nodes that report that they do not hear `node`.
+  std::vector<node_id> reporters_deaf_to(node_id node) const;
+  /// Like reporters_deaf_to(), but adds the nodes whose reports arrive only through `node`.
   std::vector<node_id> deaf_to(node_id node) const;
   bool has_cut_links() const { return !counts_.empty(); }
 
@@ -40,6 +46,7 @@ class link_table {
   using link = std::pair<node_id, node_id>;  ///< The smaller id comes first.
 
   std::map<node_id, std::vector<node_id>> unheard_by_;
+  std::map<node_id, std::vector<node_id>> relayed_;  ///< The `deaf` of each reporter.
   std::map<link, time_point> suspected_since_;
   std::map<node_id, unsigned> counts_;
 };

@@ -170,12 +170,28 @@ TEST(Findings, TheRemovalOfAReplicaSurvivesAPowerFailureOfAllNodes) {
   expect_no_finding(plan);
 }
 
-TEST(Findings, ANodeIsNotReadyIfItCannotKnowWhetherItsExecutorHasAQuorum) {
+TEST(Findings, ANodeIsReadyIfItsExecutorReachesAReplicaThatTheNodeDoesNotHear) {
+  auto plan = plan_for(
+      "abc", {{"service.kv",
+               {{"replication", "'leaderless'"}, {"acknowledge", "'async'"}, {"reads", "'all'"}}}});
+  plan.faults = {{0s, lasting, fault_kind::cut_one_way, {"b", "a"}}};
+  expect_no_finding(plan, 1);
+}
+
+TEST(Findings, ANodeIsNotReadyIfItsExecutorLacksAReplicaThatTheNodeDoesNotHear) {
   auto plan = plan_for(
       "abc", {{"service.kv",
                {{"replication", "'leaderless'"}, {"acknowledge", "'async'"}, {"reads", "'all'"}}}});
   plan.faults = {{0s, lasting, fault_kind::cut_one_way, {"a", "c"}},
                  {1s, lasting, fault_kind::cut_one_way, {"b", "a"}}};
+  expect_no_finding(plan, 1);
+}
+
+TEST(Findings, AProxyIsReadyIfItsExecutorReachesAReplicaThatTheProxyCannotAsk) {
+  auto plan =
+      plan_for("abc", {{"service.kv", {{"replication", "'leaderless'"}, {"replicas", "2"}}}});
+  plan.faults = {{0s, lasting, fault_kind::cut_one_way, {"c", "b"}},
+                 {1s, 500ms, fault_kind::crash, {"b"}}};
   expect_no_finding(plan, 1);
 }
 

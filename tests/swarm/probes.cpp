@@ -1,6 +1,5 @@
 #include "tests/swarm/probes.hpp"
 
-#include "runtime/cluster/link_table.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "tests/swarm/workload.hpp"
 
@@ -107,20 +106,6 @@ bool lacks_address(deployment& cluster) {
          cluster.addresses.holders().empty();
 }
 
-/// A serving node stays ready when another node dies. But a node that does not hear a running
-/// replica cannot know whether that replica takes part in quorums.
-bool hears_all_running_nodes(deployment& cluster, const std::string& name) {
-  auto& world = cluster.world();
-  return std::ranges::none_of(cluster.reachable(), [&](const auto& other) {
-    const bool is_clogged =
-        cluster.damage.faults.contains(fault_kind::clog) &&
-        std::ranges::count(world.node(name).context()->links->deaf_to(node_id_of(other)),
-                           node_id_of(name)) > 0;
-    return is_clogged ||
-           world.network().is_cut(world.node(other).index(), world.node(name).index());
-  });
-}
-
 /// The verdict describes one moment, but a request retries until its timeout. Both are right if a
 /// replica on a failing disk has come and gone in that time.
 bool is_flapping(deployment& cluster) {
@@ -196,7 +181,7 @@ std::string find_false_signal(deployment& cluster) {
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ")) continue;  // No probe reaches the service of an upgrade.
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
-        hears_all_running_nodes(cluster, name) && find_broken_replica(cluster).empty())
+        find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;
   }
   return {};

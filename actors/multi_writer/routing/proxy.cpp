@@ -3,6 +3,7 @@
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/replica_interface.hpp"
+#include "runtime/cluster/link_table.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -63,7 +64,9 @@ class proxy_actor final : public node_actor {
       fill_settings(status, node(), group_);
       status.setRole(message::Role::PROXY);
       status.setCaughtUp(true);
-      if (running < needed)
+      // The executor may reach the replicas that a cut link hides from this node.
+      if (running < needed &&
+          !(node().links->cut_links(node().id) > 0 && router_->is_executor_ready()))
         status.setReason(quorum_unavailable_text(needed, group_.replicas().size(), running));
       else if (router_->executor().is_none())
         status.setReason(router_->waiting_reason());

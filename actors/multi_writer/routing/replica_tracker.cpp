@@ -65,6 +65,11 @@ std::vector<replica_id> replica_tracker::running_replicas() const {
   return running;
 }
 
+bool replica_tracker::is_ready(node_id node) const {
+  const auto* replica = find(node);
+  return replica != nullptr && replica->readiness == readiness::READY;
+}
+
 bool replica_tracker::is_suspected(node_id node) const {
   const auto* replica = find(node);
   return replica != nullptr && replica->liveness == node_state::suspected;

@@ -34,6 +34,8 @@ class replica_tracker {
   /// Returns the replicas that are presumed to be running, whatever their readiness or role.
   /// The incarnation is 0 if the replica has not answered yet.
   std::vector<replica_id> running_replicas() const;
+  /// Returns true if the replica on `node` has reported that it is ready.
+  bool is_ready(node_id node) const;
   /// Returns true if the heartbeat monitor presumes that `node` has failed.
   bool is_suspected(node_id node) const;
   /// Returns true if the process on `node` was seen to end, and has not returned since.

@@ -44,6 +44,7 @@ class request_router {
 
   /// Returns the replica for the new requests of this node, or none.
   node_id executor() const { return notice_.routing->executor.node; }
+  bool is_executor_ready() const { return tracker_.is_ready(executor()); }
   /// Returns the replica that runs background work, or none.
   node_id first_replica() const { return notice_.leader; }
   /// Returns true if the heartbeat monitor presumes that the replica on `node` has failed.

@@ -24,6 +24,7 @@
 #include "actors/replica/replica_interface.hpp"
 #include "actors/replica/wait_queue.hpp"
 #include "messages/text.hpp"
+#include "runtime/cluster/link_table.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -97,6 +98,18 @@ class coordinator final : public node_actor {
   };
 
   // -- 1. Route
+
+  /// Returns the number of available replicas that can answer a read round. Over a one-way link, a
+  /// peer seems available, but never receives the round.
+  std::size_t count_readers() const {
+    if (!node().links->has_cut_links()) return availability_.available();
+    const auto deaf = node().links->deaf_to(node().id);
+    const auto peers = std::ranges::count_if(state_.progress.peers, [&](const auto& each) {
+      return each.reachable && each.serving && !router_->is_suspected(each.node) &&
+             std::ranges::count(deaf, each.node) == 0;
+    });
+    return 1 + static_cast<std::size_t>(peers);
+  }
 
   readiness local_readiness() const {
     if (!is_serving()) return readiness::UNAVAILABLE;
@@ -321,7 +334,7 @@ class coordinator final : public node_actor {
     const auto executor = router_->executor();
     const auto [reads, writes] = service_levels();
     const auto needed = std::max(reads, writes);
-    const auto available = availability_.available();
+    const auto available = count_readers() < reads ? count_readers() : availability_.available();
     const bool rejects = available < needed && executor == node().id;
     const auto reason =
         rejects ? multi_writer::quorum_unavailable_text(needed, group_.replicas().size(), available)

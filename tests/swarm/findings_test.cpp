@@ -195,5 +195,12 @@ TEST(Findings, AProxyIsReadyIfItsExecutorReachesAReplicaThatTheProxyCannotAsk) {
   expect_no_finding(plan, 1);
 }
 
+TEST(Findings, ANodeIsNotReadyIfOnlyReplicasThatDoNotServeHearIt) {
+  auto plan = plan_for("abcde", {{"service.kv", {{"replication", "'leaderless'"}}}});
+  plan.faults = {{1s, 400ms, fault_kind::clone, {"a", "b"}},
+                 {1100ms, lasting, fault_kind::partition_one_way, {"a", "b", "c"}}};
+  expect_no_finding(plan, 1);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -144,6 +144,23 @@ TEST_P(ReplicaDirectory, IsDeletedWhenANewerViewNoLongerInvolvesTheNode) {
   EXPECT_EQ(run.cluster.world().timeline().count("child_restarts"), 0u);
 }
 
+TEST_P(ReplicaDirectory, IsReportedAsDeletedIfTheManagerFailsAtThatMoment) {
+  const auto node = run.follower();
+  EXPECT_EQ(run.add(node), 1);
+  test::bypass_controller(run.cluster);
+  const auto context = run.cluster.node(node).context();
+  auto next = *context->view();
+  auto& assigned = next.placements["counter"].partitions[0];
+  assigned.version = ++next.version;
+  std::erase(assigned.replicas, context->id);
+  run.cluster.node(node).call([&] {
+    context->views->publish(next);
+    kill_now(context->registry->find(partition_manager_key()));
+  });
+  run.cluster.advance(3s);
+  EXPECT_EQ(run.resets_at(node), (reset_sizes{0, -1}));
+}
+
 INSTANTIATE_TEST_SUITE_P(Routing, ReplicaDirectory,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,

@@ -20,12 +20,16 @@ struct OperatorRequest {
     inspect @7 :Entity.EntityAddress;  # Every partition returns its part.
     park @8 :Entity.ParkRule;
     unpark @9 :Entity.ParkRule;
-    startBroadcast :group {
+    send :group {
       id @10 :Text;
       entity @11 :Text;
       type @12 :UInt64;
       body @13 :Data;
       ratePerSecond @14 :Float64;      # The limit in this partition.
+      union {
+        prefix @16 :Data;              # Starts a broadcast to the existing entities with this prefix.
+        key @17 :Data;                 # Sends one message at once.
+      }
     }
     cancelBroadcast @15 :Text;
   }

@@ -16,6 +16,11 @@ namespace {
 
 constexpr std::size_t revoked_keys_max = 1024;  ///< Also bounds the revoked names.
 
+failure unknown_node(const std::string& name) {
+  return {errc::invalid_config,
+          std::string{unknown_node_text} + " \"" + name + "\"; `nodes list` shows the names"};
+}
+
 void revoke_name(cluster_view& view, const std::string& name, std::int64_t time_ms) {
   auto& revoked = view.revoked_names;
   revoked[name] = std::max(revoked[name], time_ms);
@@ -125,8 +130,7 @@ result<std::string> set_membership(cluster_view& view, const std::string& name,
   if (node == view.nodes.end()) {
     if (next == node_membership::leaving && std::ranges::count(view.removed_nodes, name) > 0)
       return std::string{};
-    return failure{errc::invalid_config,
-                   "the cluster has no node \"" + name + "\"; `nodes list` shows the names"};
+    return unknown_node(name);
   }
   if (next != node_membership::active && node->membership == node_membership::active)
     if (const auto problem = departure_problem(view, *node, context); !problem.empty())
@@ -189,7 +193,7 @@ result<std::string> revoke_node(cluster_view& view, const std::string& name,
                                 const command_context& context) {
   const auto node = std::ranges::find(view.nodes, name, &peer::name);
   const bool is_member = node != view.nodes.end();
-  if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return std::string{};
+  if (!is_member && std::ranges::count(view.removed_nodes, name) == 0) return unknown_node(name);
   const auto revoked = is_member ? *node : peer{node_id_of(name), name};
   revoke_unannounced_keys(view, revoked, context);
   if (is_member) node->file_keys.clear();

@@ -7,6 +7,9 @@
 
 namespace understudy::metadata {
 
+/// The start of the rejection of a command that names no present or former node.
+inline constexpr std::string_view unknown_node_text = "the cluster has no node";
+
 /// Gives the node `name` the membership `next`. Rejects a drain or removal after which the
 /// remaining nodes could not store or lead every service.
 result<std::string> set_membership(cluster_view& view, const std::string& name,

@@ -263,6 +263,14 @@ class recovery_planner {
 
 }  // namespace
 
+std::string recovery_plan::id() const {
+  auto text = fmt::format("{}", fmt::join(order.lost, ","));
+  for (const auto& each : order.groups)
+    text += fmt::format(" {}/{}/{}/{}", each.name, each.partition, each.assignment_version,
+                        each.starts_empty);
+  return fmt::format("{:016x}", actor_key_of(text).value);
+}
+
 result<recovery_plan> plan_recovery(const cluster_view& view, const std::vector<std::string>& lost,
                                     const node_statuses& statuses) {
   return recovery_planner{view, statuses}.run(lost);

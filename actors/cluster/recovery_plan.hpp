@@ -21,7 +21,13 @@ struct recovery_plan {
   /// Each service that lacks a majority and cannot be recovered now, with a survivor whose program
   /// lacks it.
   std::map<std::string, std::string> postponed = {};
+
+  /// Returns a hash of the lost nodes and the groups, which names a plan of any size.
+  std::string id() const;
 };
+
+inline constexpr const char* no_recovery_text =
+    "nothing was changed: no group lacks a majority; run `nodes remove` for each lost node";
 
 /// Plans the recovery without the machines `lost`. A name also stands for the silent nodes on the
 /// same host, such as the processes of `--processes`. `lost` may be empty if all nodes run, and

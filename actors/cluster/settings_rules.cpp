@@ -114,4 +114,14 @@ result<std::string> update_shared(cluster_view& view,
   return std::string{};
 }
 
+status check_shared(cluster_view view, const versioned_text& settings,
+                    const versioned_text& users) {
+  capnp::MallocMessageBuilder arena;
+  auto command = arena.initRoot<message::ClusterCommand::Shared>();
+  write_text(settings, command.initSettings());
+  write_text(users, command.initUsers());
+  const auto updated = update_shared(view, command.asReader());
+  return updated ? status{done{}} : updated.error();
+}
+
 }  // namespace understudy::metadata

@@ -14,4 +14,7 @@ namespace understudy::metadata {
 result<std::string> update_shared(cluster_view& view,
                                   message::ClusterCommand::Shared::Reader command);
 
+/// Returns the reason for which update_shared() would refuse these texts, if any.
+status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);
+
 }  // namespace understudy::metadata

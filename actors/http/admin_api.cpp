@@ -17,12 +17,9 @@
 #include "actors/status/partition_status.hpp"
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
-#include "runtime/json/json.hpp"
-
-#include <capnp/dynamic.h>
+#include "runtime/config/patterns.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include "actors/http/api.capnp.h"
 #include "messages/status.capnp.h"
@@ -33,19 +30,11 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr std::string_view services_path = "/api/v1/services/";
-constexpr std::string_view singletons_path = "/api/v1/singletons/";
-constexpr std::string_view leaders_path = "/api/v1/leaders/";
-constexpr std::string_view dead_letters_path = "/api/v1/dead-letters/";
-constexpr const char* no_caller_text =
-    "only a request to an entity has a caller; omit Understudy-Caller, --as or on_behalf_of";
 constexpr milliseconds status_timeout{2000};
 
-std::optional<std::uint64_t> parse_uint64(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return error == std::errc{} && end == text.data() + text.size() ? std::optional{number}
-                                                                  : std::nullopt;
+constexpr query_parameter page_limit{"limit", query_parameter::kind::number, 1, 1000};
+constexpr query_parameter boolean_parameter(std::string_view name) {
+  return {name, query_parameter::kind::boolean};
 }
 
 /// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key
@@ -98,15 +87,6 @@ void adapt_to_leaderless(submit_options& options, const read_policy& configured)
   options.reads.staleness = configured.staleness;
 }
 
-/// Returns true if the path has an encoded slash outside the key of an entity. No name contains a
-/// slash, and a proxy that filters by path does not take %2F for a separator either.
-bool has_slash_in_name(const http_request& request) {
-  if (request.encoded_slashes.empty()) return false;
-  if (!is_service_request(request)) return true;
-  const auto end_of_service = request.path.find('/', services_path.size());
-  return request.encoded_slashes.front() <= request.path.find('/', end_of_service + 1);
-}
-
 /// Returns the response of /readyz for a client that may not read the status. The reasons and the
 /// warnings contain the names and addresses of nodes.
 http_response readiness_without_details(bool is_ready) {
@@ -124,15 +104,53 @@ std::optional<http_response> reject_if_misdirected(const node_context& node,
                     "this is node " + node.name + " of cluster " + node.cluster);
 }
 
-bool is_set(const http_request& request, const char* parameter) {
-  const auto found = request.query.find(parameter);
-  return found != request.query.end() && found->second == "true";
+void hand_over_singleton(const routed_request& call) {
+  const auto& name = call.names[0];
+  const auto& registry = call.node->registry;
+  if (!registry->find(singletons::manager_key(name)))
+    return call.reply.send(http_error(404, "there is no singleton " + name));
+  if (!registry->find(singletons::instance_key(name)))
+    return call.reply.send(http_error(409, name + " does not run on this node"));
+  const auto group_supervisor = registry->find(replica_key(name));
+  if (!group_supervisor) return call.reply.send(http_error(503, "the node is not serving"));
+  post(group_supervisor, active_passive::handover_command{});
+  call.reply.send(http_status(202, "accepted"));
 }
 
-bool accepts_event_stream(const http_request& request) {
-  const auto accept = request.headers.find("Accept");
-  return accept != request.headers.end() &&
-         accept->second.find("text/event-stream") != std::string::npos;
+void resume_periodic_tasks(const routed_request& call) {
+  post(call.node->registry->find(entities::crash_reporter_key()), entities::resume_parked_tasks{});
+  call.reply.send(http_status(202, "accepted"));
+}
+
+/// Returns the rows for background work. Even the lists need the role `operate`, because they show
+/// private messages.
+std::vector<route> work_routes() {
+  constexpr auto operate = user_role::operate;
+  constexpr query_parameter age{"stuck_seconds", query_parameter::kind::number, 0, UINT32_MAX};
+  constexpr query_parameter rate{"rate", query_parameter::kind::number, 1, 1'000'000};
+  // clang-format off
+  return {
+      {"GET", "/api/v1/entities/{service}/{entity}", operate, inspect_entity,
+       {{"key"}}, {}, route::by_first_parameter},
+      {"GET", "/api/v1/entities/{service}/{entity}", operate, list_stuck_entities,
+       {age, {"prefix"}, {"cursor"}, page_limit}},
+      {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
+       {{"key"}, {"id"}}, opaque_body{}, route::by_first_parameter},
+      {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
+       {{"id"}, {"prefix"}, rate}, opaque_body{}},
+      {"POST", "/api/v1/broadcasts/{id}/cancel", operate, cancel_broadcast},
+      {"GET", "/api/v1/pending", operate, summarize_pending_work},
+      {"GET", "/api/v1/pending/{service}/{receiver}", operate, list_pending_work,
+       {{"type"}, {"key"}, {"cursor"}, page_limit}},
+      {"POST", "/api/v1/pending/{service}/{receiver}/park", operate, park_work,
+       {{"type"}, {"key"}, boolean_parameter("discard")}},
+      {"POST", "/api/v1/pending/{service}/{receiver}/unpark", operate, unpark_work,
+       {{"type"}, {"key"}}},
+      {"GET", "/api/v1/dead-letters/{service}", operate, list_dead_letters, {{"cursor"}}},
+      {"POST", "/api/v1/dead-letters/{service}/{id}/replay", operate, replay_dead_letter},
+      {"POST", "/api/v1/dead-letters/{service}/{id}/discard", operate, discard_dead_letter},
+      {"POST", "/api/v1/tasks/resume", operate, resume_periodic_tasks}};
+  // clang-format on
 }
 
 }  // namespace
@@ -147,114 +165,165 @@ std::string_view version() {
 }
 
 admin_api::admin_api(node_ptr node, std::vector<service> services,
-                     std::vector<service_config> service_configs, status_extension extension)
+                     std::vector<service_config> service_configs, status_extension extension,
+                     settings_check check_settings)
     : node_(std::move(node)),
       services_(std::move(services)),
       service_configs_(std::move(service_configs)),
       extension_(std::move(extension)),
       calls_(node_) {
   for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
+  for (const auto& part :
+       {client_routes(), status_routes(), cluster_routes(std::move(check_settings)), work_routes()})
+    routes_.insert(routes_.end(), part.begin(), part.end());
+  add_dashboard_routes(routes_);
+}
+
+// -- The table
+
+std::vector<route> admin_api::client_routes() const {
+  constexpr auto read = user_role::read;  // execute_call() decides whether a request may write.
+  constexpr auto by_key = route::some_keys | route::socket_thread;
+  constexpr auto with_caller = by_key | route::end_users;
+  const auto call = std::bind_front(&admin_api::call_entity, this);
+  const auto watch = std::bind_front(&admin_api::watch_entity, this);
+  const auto execute = std::bind_front(&admin_api::call_service, this);
+  const auto list = [this](const routed_request& listing) {
+    const auto* owner = find_service(listing.names[0]);
+    if (owner == nullptr || owner->find(listing.names[1]) == nullptr)
+      return list_entity_keys(listing);
+    reject_call(listing, 405, "send requests with POST and a JSON body");
+  };
+  const auto describe = [this](const routed_request& asked) {
+    asked.reply.send({.body = describe_services(*node_, services_, service_configs_),
+                      .headers = {{"Understudy-User", asked.access.user_name()}}});
+  };
+  // clang-format off
+  return {
+      {"POST", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
+       {{"acknowledge"}, {"reads"}, {"after"}, {"key"}}, opaque_body{}, with_caller},
+      {"POST", "/api/v1/services/{service}/{type}", read, execute,
+       {{"acknowledge"}, {"reads"}, {"after"}}, opaque_body{}, by_key},
+      {"GET", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
+       {{"id"}, {"key"}}, {}, with_caller | route::by_first_parameter},
+      {"GET", "/api/v1/services/{service}/{entity}/{key}[/{request}]", read, watch,
+       {{"key"}, {"request"}, {"cursor"}}, {}, with_caller | route::event_stream},
+      {"GET", "/api/v1/services/{service}/{entity}/{key}[/{request}]", read, call,
+       {{"reads"}, {"after"}, {"key"}, {"request"}, {"cursor"}}, {}, with_caller},
+      {"GET", "/api/v1/services/{service}/{entity}", read, list,
+       {{"prefix"}, {"cursor"}, page_limit}, {}, by_key},
+      {"GET", "/api/v1/services", read, describe, {}, {}, with_caller}};
+  // clang-format on
+}
+
+std::vector<route> admin_api::status_routes() const {
+  constexpr auto anybody = user_role::none, read = user_role::read;
+  const auto scrape = [this](const routed_request& call) {
+    send_metrics(*node_, reported_, call.reply);
+  };
+  // clang-format off
+  return {
+      {"GET", "/healthz", anybody, std::bind_front(&admin_api::send_health, this),
+       {}, {}, route::socket_thread | route::any_parameters},
+      {"GET", "/readyz", anybody, std::bind_front(&admin_api::send_readiness, this),
+       {}, {}, route::any_parameters},
+      {"GET", "/api/v1/node-keys", anybody, send_node_keys},
+      {"GET", "/metrics", read, scrape},
+      {"GET", "/api/v1/status", read, std::bind_front(&admin_api::send_status, this),
+       {boolean_parameter("partitions")}},
+      {"GET", "/api/v1/cluster", read, std::bind_front(&cluster_api::handle, &cluster_),
+       {boolean_parameter("status")}},
+      {"GET", "/api/v1/nodes", read, send_node_list},
+      {"GET", "/api/v1/view", read, send_view},
+      {"GET", "/api/v1/settings", read, send_shared_text}};
+  // clang-format on
+}
+
+std::vector<route> admin_api::cluster_routes(settings_check check) const {
+  using capnp::Schema;
+  constexpr auto operate = user_role::operate;
+  constexpr query_parameter partition{"partition", query_parameter::kind::number, 0, UINT32_MAX};
+  constexpr auto upgrade = boolean_parameter("new_tables");
+  constexpr auto changes_access = route::own_audit | route::changes_rights;
+  const auto text = Schema::from<message::SharedText>();
+  const auto apply = [check](const routed_request& call) { replace_settings(call, check, false); };
+  const auto dry_run = [check](const routed_request& call) { replace_settings(call, check, true); };
+  const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
+  // clang-format off
+  return {
+      {"POST", "/api/v1/settings", operate, apply, {upgrade}, text, changes_access},
+      {"POST", "/api/v1/settings/check", operate, dry_run, {upgrade}, text, route::own_audit},
+      {"GET", "/api/v1/users", operate, send_shared_text},
+      {"POST", "/api/v1/users", operate, replace_users,
+       {boolean_parameter("force")}, text, changes_access},
+      {"GET", "/api/v1/tokens", operate, list_join_tokens},
+      {"POST", "/api/v1/tokens", operate, create_join_token,
+       {}, Schema::from<message::TokenRequest>(), route::own_audit},
+      {"POST", "/api/v1/tokens/{id}/revoke", operate, revoke_join_token},
+      {"POST", "/api/v1/nodes/{name}/drain", operate, drain_node},
+      {"POST", "/api/v1/nodes/{name}/undrain", operate, undrain_node},
+      {"POST", "/api/v1/nodes/{name}/remove", operate, remove_node},
+      {"POST", "/api/v1/nodes/{name}/revoke", operate, revoke_node_keys},
+      {"POST", "/api/v1/nodes/pause", operate, pause_moves},
+      {"POST", "/api/v1/nodes/resume", operate, resume_moves},
+      {"POST", "/api/v1/nodes/cancel", operate, cancel_moves},
+      {"POST", "/api/v1/nodes/recover", operate, recover_cluster,
+       {}, Schema::from<message::RecoveryRequest>(), route::own_audit},
+      {"POST", "/api/v1/leaders/{service}", operate, lead,
+       {partition}, Schema::from<message::LeaderTransferRequest>()},
+      {"POST", "/api/v1/singletons/{name}/handover", operate, hand_over_singleton},
+      {"POST", "/api/v1/backup", operate, backup::handle_http_request,
+       {}, opaque_body{}, route::own_audit | route::socket_thread}};
+  // clang-format on
+}
+
+void admin_api::add_action(const std::string& path, std::function<bool()> action) {
+  const auto run = [action = std::move(action)](const routed_request& call) {
+    call.reply.send(action() ? http_status(202, "accepted")
+                             : http_error(503, "the node is not serving"));
+  };
+  routes_.push_back({"POST", path, user_role::operate, run});
+}
+
+void admin_api::add_page(const std::string& path, http_response response) {
+  response.headers.emplace("Content-Security-Policy", "frame-ancestors 'none'");
+  const auto send = [page = std::move(response)](const routed_request& call) {
+    call.reply.send(page);
+  };
+  // A client needs the page before its first call, even if it may access only some keys.
+  auto options = route::some_keys | route::end_users;
+  if (!path.starts_with("/api/")) options |= route::any_parameters;
+  routes_.push_back({"GET", path, user_role::read, send, {}, {}, options});
 }
 
 void admin_api::handle(http_request request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
-  if (has_slash_in_name(request)) return reply.send(http_error(404, "no such path"));
-  http_access access{*node_, request};
-  if (const auto refusal = access.identify_caller(request)) return reply.send(*refusal);
-  if (is_service_request(request)) return handle_call(std::move(request), access, reply);
-  // A client needs the description or a page before its first call, even if the client may access
-  // only some keys, or acts for an end user.
-  const bool is_description = request.method == "GET" && request.path == "/api/v1/services";
-  const bool is_page = request.method == "GET" && pages_.contains(request.path);
-  if (access.is_impersonating() && !is_description && !is_page)
-    return reply.send(http_error(400, no_caller_text));
-  if (request.path == backup::api_path)
-    return backup::handle_http_request(*node_, std::move(request), access, reply);
-  if (request.path.starts_with(tokens_path))
-    return handle_token_request(*node_, request, access, reply);
-  if (request.path == settings_path || request.path == users_path)
-    return handle_shared_text(node_, std::move(request), access, reply);
-  if (!(is_description || is_page) || access.rights()->role < user_role::read)
-    if (const auto refusal = access.check_by_default(request, reply)) return reply.send(*refusal);
-  if (request.method == "GET" && request.path == "/healthz") return handle_health(reply);
-  if (is_description)
-    return reply.send({.body = describe_services(*node_, services_, service_configs_),
-                       .headers = {{"Understudy-User", access.user_name()}}});
-  if (is_operator_path(request.path)) return handle_operator_request(node_, request, reply);
-  if (request.path.starts_with(dead_letters_path))
-    return handle_dead_letters(
-        node_, std::string_view{request.path}.substr(dead_letters_path.size()), request, reply);
-  reply.run_on_worker([this, request = std::move(request), reply] {
-    return request.method == "GET" ? handle_get(request, reply) : handle_post(request, reply);
+  serve_route(routes_, node_, std::move(request), reply);
+}
+
+// -- The handlers that need the services
+
+void admin_api::send_status(const routed_request& call) const {
+  with_node_snapshot(call.reply, [this, call](const node_snapshot& view) {
+    call.reply.send(
+        {200, node_status_json(*node_, view, reported_, call.is_true("partitions"), extension_)});
   });
 }
 
-void admin_api::handle_get(const http_request& request, const http_reply& reply) const {
-  const auto& path = request.path;
-  if (path == "/api/v1/status") {
-    const bool per_partition = is_set(request, "partitions");
-    if (const auto error = validate_query(request, {"partitions"}); !error.empty())
-      return reply.send(http_error(400, error));
-    return with_node_snapshot(reply, [this, reply, per_partition](const node_snapshot& view) {
-      reply.send({200, node_status_json(*node_, view, reported_, per_partition, extension_)});
-    });
-  }
-  if (path == "/readyz")
-    return with_node_snapshot(
-        reply, [this, reply, access = http_access{*node_, request}](const node_snapshot& view) {
-          const auto reason = unready_reason(*node_, view, reported_);
-          if (!access.allows(user_role::read))
-            return reply.send(readiness_without_details(reason.empty()));
-          reply.send(reason.empty()
-                         ? http_status(200, "ready",
-                                       readiness_warning(*node_, services_with_full_disk(view),
-                                                         metadata_problem(view)))
-                         : http_error(503, reason + dial_errors_text(*node_)));
-        });
-  if (path == "/metrics") return send_metrics(*node_, reported_, reply);
-  if (path == node_keys_path) return reply.send(describe_node_keys(*node_));
-  if (path == view_path) return reply.send(describe_view(*node_));
-  if (path == cluster_path || path == nodes_path) {
-    const auto error =
-        path == nodes_path ? validate_query(request, {}) : validate_query(request, {"status"});
-    if (!error.empty()) return reply.send(http_error(400, error));
-    if (path == nodes_path) return send_node_list(*node_, reply);
-    const bool is_operator = http_access{*node_, request}.allows(user_role::operate);
-    return cluster_.handle(*node_,
-                           is_set(request, "status") ? document_form::with_status
-                           : is_operator             ? document_form::for_operator
-                                                     : document_form::for_reader,
-                           reply);
-  }
-  if (auto file = dashboard_file(path)) return reply.send(std::move(*file));
-  if (const auto found = pages_.find(path); found != pages_.end()) return reply.send(found->second);
-  if (path.starts_with(services_path))
-    return reply.send(http_error(405, "send requests with POST and a JSON body"));
-  reply.send(http_error(404, "no such path"));
+void admin_api::send_readiness(const routed_request& call) const {
+  with_node_snapshot(call.reply, [this, call](const node_snapshot& view) {
+    const auto reason = unready_reason(*node_, view, reported_);
+    if (!call.access.allows(user_role::read))
+      return call.reply.send(readiness_without_details(reason.empty()));
+    if (!reason.empty()) return call.reply.send(http_error(503, reason + dial_errors_text(*node_)));
+    call.reply.send(http_status(
+        200, "ready",
+        readiness_warning(*node_, services_with_full_disk(view), metadata_problem(view))));
+  });
 }
 
-void admin_api::handle_post(const http_request& request, const http_reply& reply) const {
-  const std::string_view path = request.path;
-  if (path.starts_with(services_path))
-    return reply.send(
-        http_error(404, "the path of a request is " + std::string{services_path} + "SERVICE/TYPE"));
-  if (path.starts_with(nodes_path)) return handle_node_command(*node_, request, reply);
-  if (path == "/api/v1/tasks/resume") {
-    understudy::post(node_->registry->find(entities::crash_reporter_key()),
-                     entities::resume_parked_tasks{});
-    return reply.send(http_status(202, "accepted"));
-  }
-  if (path.starts_with(singletons_path))
-    return reply.send(handle_singleton_handover(path.substr(singletons_path.size())));
-  if (path.starts_with(leaders_path))
-    return handle_leader_transfer(std::string{path.substr(leaders_path.size())}, request, reply);
-  if (const auto action = actions_.find(request.path); action != actions_.end())
-    return reply.send(action->second() ? http_status(202, "accepted")
-                                       : http_error(503, "the node is not serving"));
-  reply.send(http_error(404, "no such path"));
-}
-
-void admin_api::handle_health(const http_reply& reply) const {
+void admin_api::send_health(const routed_request& call) const {
+  const auto& reply = call.reply;
   // A node that is busy with one long task counts as alive, because a restart would cost more than
   // waiting.
   const bool is_busy =
@@ -297,136 +366,100 @@ std::uint32_t admin_api::partitions_of(std::string_view service) const {
   return settings == nullptr ? 1 : settings->partitions;
 }
 
-result<std::optional<std::uint32_t>> admin_api::parse_partition(const std::string& service,
-                                                                const http_request& request) const {
-  const auto parameter = request.query.find("partition");
-  if (parameter == request.query.end()) return std::optional<std::uint32_t>{};
-  const auto selected = parse_uint64(parameter->second);
-  if (!selected || *selected >= partitions_of(service))
-    return failure{errc::invalid_input, "partition: " + service + " has partitions 0 to " +
-                                            std::to_string(partitions_of(service) - 1)};
-  return std::optional{static_cast<std::uint32_t>(*selected)};
+void admin_api::reject_call(const routed_request& call, int status,
+                            const std::string& reason) const {
+  calls_.refuse(call.names[0], http_error(status, reason), call.reply);
 }
 
-void admin_api::handle_call(http_request request, const http_access& access,
-                            const http_reply& reply) const {
-  const auto path = std::string_view{request.path}.substr(services_path.size());
-  const std::string name{path.substr(0, path.find('/'))};
-  const auto reject = [&](int status, const std::string& reason) {
-    calls_.refuse(name, http_error(status, reason), reply);
-  };
-  if (access.rights()->role < user_role::read)
-    return calls_.refuse(name, access.refuse("the role read"), reply);
-  const auto rest = path.substr(name.size() + 1);
-  const auto* owner = find_service(name);
-  if (owner == nullptr) return reject(404, "there is no service " + name);
-  if (rest.find('/') == std::string_view::npos) {
-    const bool is_receiver =
-        std::ranges::count(owner->receivers(), rest, &detail::receiver_info::name) > 0;
-    if (is_receiver && request.method == "GET")
-      return list_entity_keys(node_, name, std::string{rest}, request, access, reply);
-    if (is_receiver)
-      return reject(
-          404, "the path of an entity is " + std::string{services_path} + "SERVICE/ENTITY/KEY");
-    if (request.method != "POST") return reject(405, "send requests with POST and a JSON body");
-    if (access.is_impersonating()) return reject(400, no_caller_text);
-    const auto* type = owner->find(rest);
-    if (type == nullptr || type->is_internal)
-      return reject(404, "service " + name + " has no request " + std::string{rest});
-    if (const auto error = validate_query(request, {"acknowledge", "reads", "after"});
-        !error.empty())
-      return reject(400, error);
-    return execute_call(name, type, std::move(request), access, reply);
-  }
-  auto target = resolve_entity(*owner, rest, request);
-  if (!target)
-    return reject(target.error().code == errc::not_found ? 404 : 400, target.error().text);
-  const bool is_watch =
-      request.method == "GET" && accepts_event_stream(request) && target->resumed.empty();
-  const bool is_query = request.method == "GET" && target->handler != nullptr;
-  const auto error = !target->resumed.empty() ? validate_query(request, {"key", "id"})
-                     : is_watch && is_query ? validate_query(request, {"key", "request", "cursor"})
-                     : is_watch             ? validate_query(request, {"key"})
-                     : is_query
-                         ? validate_query(request, {"reads", "after", "key", "request", "cursor"})
-                         : validate_query(request, {"acknowledge", "reads", "after", "key"});
-  if (!error.empty()) return reject(400, error);
-  if (const auto given = request.query.find("request"); request.method == "GET")
-    request.body = given == request.query.end() ? "" : given->second;
-  if (!is_watch) return execute_call(name, *target, std::move(request), access, reply);
-  if (!access.allows(user_role::read, (*target).key))
-    return reply.send(access.refuse("access to the entity's key"));
-  stream_entity(*node_, name, *target, request.body, access, reply);
+void admin_api::call_service(routed_request& call) const {
+  const auto& name = call.names[1];
+  const auto* owner = find_service(call.names[0]);
+  if (owner == nullptr) return reject_call(call, 404, "there is no service " + call.names[0]);
+  if (std::ranges::count(owner->receivers(), name, &detail::receiver_info::name) > 0)
+    return reject_call(call, 404, "the path of an entity is /api/v1/services/SERVICE/ENTITY/KEY");
+  const auto* type = owner->find(name);
+  if (type == nullptr || type->is_internal)
+    return reject_call(call, 404, "service " + owner->name() + " has no request " + name);
+  execute_call(type, call);
 }
 
-void admin_api::execute_call(const std::string& name, const call_target& target,
-                             http_request request, const http_access& access,
-                             const http_reply& reply) const {
-  const auto reject = [&](int status, const std::string& reason) {
-    calls_.refuse(name, http_error(status, reason), reply);
-  };
+std::optional<entity_target> admin_api::find_entity(const routed_request& call) const {
+  const auto* owner = find_service(call.names[0]);
+  auto target = owner != nullptr
+                    ? resolve_entity(*owner, call.names[1], call.names[2], call.request)
+                    : failure{errc::not_found, "there is no service " + call.names[0]};
+  if (target) return std::move(*target);
+  reject_call(call, target.error().code == errc::not_found ? 404 : 400, target.error().text);
+  return std::nullopt;
+}
+
+void admin_api::call_entity(routed_request& call) const {
+  if (call.request.method == "GET") call.request.body = call.text("request");
+  if (auto target = find_entity(call)) execute_call(std::move(*target), call);
+}
+
+void admin_api::watch_entity(const routed_request& call) const {
+  const auto target = find_entity(call);
+  if (!target) return;
+  if (const auto refusal =
+          call.access.authorize(user_role::read, {.keys = {target->key}}, call.reply))
+    return call.reply.send(*refusal);
+  stream_entity(*node_, call.names[0], *target, call.text("request"), call.access, call.reply);
+}
+
+void admin_api::execute_call(const call_target& target, routed_request& call) const {
+  const auto& name = call.names[0];
+  auto& request = call.request;
+  const auto& access = call.access;
   auto options = parse_submit_options(request, access);
-  if (!options) return reject(400, options.error().text);
+  if (!options) return reject_call(call, 400, options.error().text);
   if (*options != submit_options{} && !is_replicated(name))
-    return reject(
-        400, name + " is not replicated: omit acknowledge, reads, after and " + "Idempotency-Key");
+    return reject_call(
+        call, 400,
+        name + " is not replicated: omit acknowledge, reads, after and " + "Idempotency-Key");
   using reads = read_policy::kind;
   const auto* settings = find_config(name);
   const bool needs_other_replicas =
       (*options).reads.mode == reads::linearizable || (*options).reads.mode == reads::all;
   if (request.query.contains("reads") && needs_other_replicas && settings != nullptr &&
       settings->replication == replication_pattern::leader_leader)
-    return reject(400, "reads: every node leads " + name +
+    return reject_call(call, 400,
+                       "reads: every node leads " + name +
                            ", so another leader may have a newer write; omit this parameter");
   if (settings != nullptr && settings->replication == replication_pattern::leaderless)
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= request.method == "GET" || entity->handler->is_read_only;
   if (!access.restrict_to_role(*options, is_replicated(name)))
-    return calls_.refuse(name, access.refuse("the role write"), reply);
-  calls_.execute(name, target, std::move(request.body), *options, access, reply);
+    return calls_.refuse(name, access.refuse("the role write"), call.reply);
+  calls_.execute(name, target, std::move(request.body), *options, access, call.reply);
 }
 
-http_response admin_api::handle_singleton_handover(std::string_view target) const {
-  const auto slash = target.find('/');
-  const auto name = target.substr(0, slash);
-  if (slash == std::string_view::npos || target.substr(slash + 1) != "handover")
-    return http_error(404, "the path is " + std::string{singletons_path} + "NAME/handover");
-  if (!node_->registry->find(singletons::manager_key(name)))
-    return http_error(404, "there is no singleton " + std::string{name});
-  if (!node_->registry->find(singletons::instance_key(name)))
-    return http_error(409, std::string{name} + " does not run on this node");
-  auto group_supervisor = node_->registry->find(replica_key(name));
-  if (!group_supervisor) return http_error(503, "the node is not serving");
-  understudy::post(group_supervisor, active_passive::handover_command{});
-  return http_status(202, "accepted");
-}
-
-void admin_api::handle_leader_transfer(const std::string& service, const http_request& request,
-                                       const http_reply& reply) const {
+void admin_api::transfer_leaders(const routed_request& call) const {
+  const auto& service = call.names[0];
+  const auto& reply = call.reply;
   if (find_service(service) == nullptr)
     return reply.send(http_error(404, "there is no service " + service));
-  if (const auto error = validate_query(request, {"partition"}); !error.empty())
-    return reply.send(http_error(400, error));
-  capnp::MallocMessageBuilder arena;
-  auto transfer = arena.initRoot<message::LeaderTransferRequest>();
-  if (auto parsed = from_json(request.body, transfer); !parsed)
-    return reply.send(http_error(400, parsed.error().text));
-  const auto selected = parse_partition(service, request);
-  if (!selected) return reply.send(http_error(400, selected.error().text));
-  const std::string name{transfer.getNode().cStr()};
+  if (const auto* settings = find_config(service))
+    if (const auto reason = traits_of(settings->replication).labels.lead_unsupported;
+        !reason.empty())
+      return reply.send(conflict_response(service + " " + std::string{reason}));
+  const auto count = partitions_of(service);
+  const auto selected = call.number("partition", 0);
+  if (selected >= count)
+    return reply.send(http_error(
+        400, "partition: " + service + " has partitions 0 to " + std::to_string(count - 1)));
+  const std::string name = call.body<message::LeaderTransferRequest>().getNode();
   const auto target = node_id_of(name);
   if (!node_->has_node(target)) return reply.send(http_error(400, "there is no node " + name));
-  const auto count = partitions_of(service);
+  const bool selects_one = count == 1 || !call.text("partition").empty();
   std::vector<partition_id> led;
   for (std::uint32_t i = 0; i < count; ++i)
-    if (*selected ? **selected == i
-                  : count == 1 ||
-                        node_->leaders->find(replica_key(service, {i, count})).leader == node_->id)
+    if (selects_one ? selected == i
+                    : node_->leaders->find(replica_key(service, {i, count})).leader == node_->id)
       led.push_back({i, count});
   if (led.empty())
-    return reply.send(http_failure(409, "rejected", "rejected",
-                                   node_->name + " leads no partition of " + service));
+    return reply.send(conflict_response(node_->name + " leads no partition of " + service));
   transfer_group_leaders(*node_, service, target, led, reply);
 }
 

@@ -43,19 +43,8 @@ std::optional<std::uint64_t> parse_etag(std::string_view text) {
   return digest;
 }
 
-std::string validate_query(const http_request& request,
-                           std::initializer_list<std::string_view> allowed) {
-  const auto& query = request.query;
-  for (const auto& [name, value] : query) {
-    if (std::ranges::find(allowed, name) == allowed.end()) {
-      std::string names;
-      for (const auto each : allowed) names.append(names.empty() ? "" : ", ").append(each);
-      return name + ": unknown parameter; " +
-             (names.empty() ? "this path has no parameters" : "valid parameters are " + names);
-    }
-    if (query.count(name) > 1) return name + ": duplicate parameter";
-  }
-  return {};
+http_response conflict_response(std::string_view text) {
+  return http_failure(409, "rejected", "rejected", text);
 }
 
 http_response rejected_response(message::Reason reason, std::string_view text) {

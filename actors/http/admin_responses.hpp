@@ -36,12 +36,8 @@ inline constexpr const char* capnp_content_type = "application/x-capnp";
 inline constexpr const char* target_node_header = "Understudy-Node";
 inline constexpr int http_misdirected_request = 421;
 
-/// Returns an error message if the query has an unknown or repeated parameter, otherwise an empty
-/// string. Ignoring a misspelled parameter would silently drop a guarantee that the client asked
-/// for.
-std::string validate_query(const http_request& request,
-                           std::initializer_list<std::string_view> allowed);
-
+/// Builds the response with status 409 to an operator's request that the cluster's rules refuse.
+http_response conflict_response(std::string_view text);
 /// Builds the response to a rejected request. Status 503 is reserved for temporary unavailability,
 /// because 503 makes load balancers remove the node and clients retry. A rejection by the service's
 /// own handler gives status 422 or 403, and a bug in the handler gives status 500.

@@ -44,6 +44,11 @@ struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.
   node @0 :Text;             # The name of the node that should become the leader.
 }
 
+struct RecoveryRequest {     # The body of POST /api/v1/nodes/recover.
+  lost @0 :List(Text);       # The machines that will not return.
+  plan @1 :Text;             # The recovery_plan::id() of the plan that the operator has confirmed.
+}
+
 struct TokenRequest {        # The body of POST /api/v1/tokens.
   validSeconds @0 :Int64 = 86400 $Json.name("valid_seconds");
   replaces @1 :Text;         # The node that the token may replace, or empty.

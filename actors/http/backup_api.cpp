@@ -36,14 +36,13 @@ audit_record::outcome audited_outcome(const std::string& body) {
 
 }  // namespace
 
-void handle_http_request(const node_context& node, http_request request, const http_access& access,
-                         const http_reply& reply) try {
-  if (!access.allows(user_role::operate)) return reply.send(access.refuse("the role operate"));
-  if (request.method != "POST")
-    return reply.send(http_error(405, "use the commands `backup` and `restore`"));
+void handle_http_request(routed_request& call) try {
+  const auto& node = *call.node;
+  auto& request = call.request;
+  const auto& reply = call.reply;
   std::shared_ptr<audit_record> record;
   if (const auto* action = audited_action(request.body))
-    record = std::make_shared<audit_record>(node, access.user_name(), request.peer, action);
+    record = std::make_shared<audit_record>(node, call.access.user_name(), request.peer, action);
   reply.set_fallback(step_timeout(node.timing), http_error(503, "the node is not serving"));
   post(node.registry->find(agent_key()),
        backup_call{std::move(request.body), [reply, record](std::string body) {
@@ -51,7 +50,8 @@ void handle_http_request(const node_context& node, http_request request, const h
                      reply.send({200, std::move(body), capnp_content_type});
                    }});
 } catch (const kj::Exception&) {
-  reply.send(http_error(400, "the body is malformed; use the commands `backup` and `restore`"));
+  call.reply.send(
+      http_error(400, "the body is malformed; use the commands `backup` and `restore`"));
 }
 
 }  // namespace understudy::backup

@@ -3,8 +3,7 @@
 /// The bodies are Cap'n Proto messages (backup.capnp). Every request needs the role `operate`.
 
 #include "actors/backup/agent_client.hpp"
-#include "actors/http/http_access.hpp"
-#include "runtime/net/http/http_server.hpp"
+#include "actors/http/route.hpp"
 
 namespace understudy::backup {
 
@@ -16,7 +15,6 @@ inline std::chrono::milliseconds step_timeout(const timing& settings) {
 }
 
 /// Handles a request for api_path. Does not block.
-void handle_http_request(const node_context& node, http_request request, const http_access& access,
-                         const http_reply& reply);
+void handle_http_request(routed_request& call);
 
 }  // namespace understudy::backup

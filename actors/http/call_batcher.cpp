@@ -110,14 +110,13 @@ key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
   return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
 }
 
-/// Returns the refusal of a call whose keys the client may not access. See declared_keys().
-std::optional<http_response> check_keys(const call_target& target, capnp::MessageBuilder* body,
-                                        const submit_options& options, const http_access& access) {
-  const auto rights = access.rights();
+/// Calls http_access::authorize() for the keys of a call. See declared_keys().
+std::optional<http_response> authorize_keys(const call_target& target, capnp::MessageBuilder* body,
+                                            const submit_options& options,
+                                            const http_access& access, const http_reply& reply) {
   const auto needed = options.read_only ? user_role::read : user_role::write;
-  if (rights->allows(needed) || rights->allows(needed, declared_keys(target, body)))
-    return std::nullopt;
-  return access.refuse("access to all keys that the request may touch");
+  const bool skips_body = has_keys_in_body(target) && access.allows(needed);
+  return access.authorize(needed, skips_body ? key_set{} : declared_keys(target, body), reply);
 }
 
 /// Returns a flow for each request type, with a lane for each key.
@@ -168,8 +167,9 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       reply.send(response);
     };
     if (!parsed) return reject(http_error(400, parsed.error().text));
-    if (has_keys_in_body(target))
-      if (const auto refusal = check_keys(target, parsed->body.get(), options, access))
+    // A large request has waited for the worker since execute() checked its key.
+    if (has_keys_in_body(target) || json.size() > small_message_bytes_max)
+      if (const auto refusal = authorize_keys(target, parsed->body.get(), options, access, reply))
         return reject(*refusal);
     if (const auto* type = std::get_if<0>(&target);
         type != nullptr && (*type)->audited_action && !options.read_only)
@@ -323,7 +323,7 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
                            std::string json, const submit_options& options,
                            const http_access& access, const http_reply& reply) {
   if (!has_keys_in_body(target))
-    if (const auto refusal = check_keys(target, nullptr, options, access)) {
+    if (const auto refusal = authorize_keys(target, nullptr, options, access, reply)) {
       count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
       return reply.send(*refusal);
     }

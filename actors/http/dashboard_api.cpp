@@ -34,28 +34,35 @@ constexpr web_file web_files[] = {
 
 }  // namespace
 
-std::optional<http_response> dashboard_file(std::string_view path) {
-  for (const auto& each : web_files)
-    if (each.path == path)
-      return http_response{200,
-                           std::string{embedded_web_file(each.source)},
-                           std::string{each.content_type} + "; charset=utf-8",
-                           {{"Cache-Control", "no-cache"},
-                            {"Content-Security-Policy", content_security_policy},
-                            {"Referrer-Policy", "same-origin"},
-                            {"X-Content-Type-Options", "nosniff"}}};
-  return std::nullopt;
+void add_dashboard_routes(std::vector<route>& routes) {
+  for (const auto& each : web_files) {
+    const auto send = [&each](const routed_request& call) {
+      call.reply.send({200,
+                       std::string{embedded_web_file(each.source)},
+                       std::string{each.content_type} + "; charset=utf-8",
+                       {{"Cache-Control", "no-cache"},
+                        {"Content-Security-Policy", content_security_policy},
+                        {"Referrer-Policy", "same-origin"},
+                        {"X-Content-Type-Options", "nosniff"}}});
+    };
+    routes.push_back({"GET", std::string{each.path}, user_role::read, send});
+  }
 }
 
-void send_node_list(const node_context& node, const http_reply& reply) {
+void send_node_list(const routed_request& call) {
+  const auto& reply = call.reply;
   reply.set_fallback(cluster_query_timeout, http_error(503, "the node does not respond"));
   const auto respond = [reply](const auto& snapshot) {
     reply.run_on_worker([reply, snapshot] { reply.send({200, node_list_json(*snapshot)}); });
   };
-  post(node.registry->find(dashboard_key()), cluster_query{respond});
+  post(call.node->registry->find(dashboard_key()), cluster_query{respond});
 }
 
-void cluster_api::handle(const node_context& node, document_form form, const http_reply& reply) {
+void cluster_api::handle(const routed_request& call) {
+  const auto& reply = call.reply;
+  const auto form = call.is_true("status")                   ? document_form::with_status
+                    : call.access.allows(user_role::operate) ? document_form::for_operator
+                                                             : document_form::for_reader;
   reply.set_fallback(cluster_query_timeout, http_error(503, "the node does not respond"));
   const auto respond = [this, form, reply](const auto& snapshot) {
     reply.run_on_worker([this, form, reply, snapshot] {
@@ -64,7 +71,7 @@ void cluster_api::handle(const node_context& node, document_form form, const htt
       reply.send({200, last.json, "application/json", {{"Cache-Control", "no-store"}}});
     });
   };
-  post(node.registry->find(dashboard_key()),
+  post(call.node->registry->find(dashboard_key()),
        cluster_query{respond, form == document_form::with_status});
 }
 

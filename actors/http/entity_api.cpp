@@ -29,13 +29,6 @@ namespace understudy {
 
 namespace {
 
-/// Removes the first segment and its '/' from `path`, and returns the segment.
-std::string take_segment(std::string_view& path) {
-  const std::string segment{path.substr(0, path.find('/'))};
-  path.remove_prefix(std::min(path.size(), segment.size() + 1));
-  return segment;
-}
-
 /// Returns the position of the last '/' in `rest` that separates two segments, or npos. `rest` must
 /// be a suffix of the request's path.
 std::size_t last_separator(std::string_view rest, const http_request& request) {
@@ -145,7 +138,15 @@ class event_stream final : public subscription {
 /// `rejected` for invalid input.
 void read_request_options(entity_target& target, const http_request& request) {
   constexpr std::chrono::seconds wait_max{300};
-  if (request.method == "GET" && target.handler->has_responder && request.query.contains("id")) {
+  if (target.handler == nullptr) {
+    for (const std::string each : {"id", "request", "cursor"})
+      if (request.query.contains(each))
+        throw rejected{each + ": the path names no public request of " + target.entity->name};
+    return;
+  }
+  if (request.query.contains("id")) {
+    if (!target.handler->has_responder)
+      throw rejected{"id: " + target.handler->name() + " has no late reply"};
     target.resumed = request.query.find("id")->second;
     detail::check_request_id(target.resumed);
   } else if (request.method == "GET" && !target.handler->is_read_only) {
@@ -268,9 +269,7 @@ execute_request outbox_request(std::uint32_t partition, Fill fill,
 }
 
 execute_batch list_requests(const node_ptr& node, const entities::hosted_service& owner,
-                            const http_request& listing, const http_reply& reply) {
-  const auto given = listing.query.find("cursor");
-  const auto cursor = given == listing.query.end() ? std::string{} : given->second;
+                            const std::string& cursor, const http_reply& reply) {
   execute_batch batch;
   const auto outcomes = std::make_shared<std::vector<call_outcome>>();
   for (std::uint32_t i = 0; i < owner.partitions; ++i)
@@ -286,11 +285,41 @@ execute_batch list_requests(const node_ptr& node, const entities::hosted_service
   return batch;
 }
 
+/// Calls `f` with the service that the path names and with its gateway, or responds with an error.
+template <class F>
+void with_entity_service(const routed_request& call, F f) {
+  const auto& node = *call.node;
+  const auto& name = call.names[0];
+  const auto* owner = node.entity_host ? node.entity_host->find_service(name) : nullptr;
+  if (owner == nullptr || !owner->has_entities())
+    return call.reply.send(http_error(404, "there is no service " + name + " with entities"));
+  const auto gateway = node.registry->find(gateway_key(name));
+  if (!gateway)
+    return call.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
+  call.reply.set_fallback(node.timing.request_timeout + event_loop_grace,
+                          unknown_response("the node stopped or did not respond in time"));
+  f(*owner, gateway);
+}
+
+void change_dead_letter(const routed_request& call,
+                        const std::function<void(message::OutboxRequest::Builder)>& fill) {
+  with_entity_service(call, [&](const entities::hosted_service& owner, const caf::actor& gateway) {
+    const auto& id = call.names[1];
+    const auto partition = entities::partition_of_dead_letter(id);
+    if (!partition || *partition >= owner.partitions)
+      return call.reply.send(
+          http_error(404, "service " + owner.name() + " has no dead letter " + quote_key(id)));
+    const auto respond = [reply = call.reply](const call_outcome& result) {
+      reply.send(failure_of(result).value_or(http_response{200, "{}"}));
+    };
+    post(gateway, execute_batch{{outbox_request(*partition, fill, respond)}});
+  });
+}
+
 }  // namespace
 
-result<entity_target> resolve_entity(const service& owner, std::string_view rest,
-                                     const http_request& request) {
-  const auto name = take_segment(rest);
+result<entity_target> resolve_entity(const service& owner, const std::string& name,
+                                     std::string_view rest, const http_request& request) {
   const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
   if (entity == owner.receivers().end() || entity->kind != detail::receiver_kind::entity)
     return failure{errc::not_found,
@@ -318,11 +347,14 @@ result<entity_target> resolve_entity(const service& owner, std::string_view rest
                                         " is private; to publish it, declare `static constexpr "
                                         "bool public_state = true;` in its class"};
   }
-  if (const auto key = request.query.find("key"); key != request.query.end())
-    target.key = key->second;
   try {
+    if (const auto key = request.query.find("key"); key != request.query.end())
+      // A proxy that authorizes by path would otherwise be bypassed (as in CVE-2024-10005).
+      if (std::exchange(target.key, key->second) != "-")
+        throw rejected{
+            "key: the path already has a key; write - in its place, or omit the parameter"};
     detail::check_entity_key(target.key);
-    if (target.handler != nullptr) read_request_options(target, request);
+    read_request_options(target, request);
   } catch (const rejected& e) {
     return failure{errc::invalid_input, e.what()};
   }
@@ -403,37 +435,20 @@ std::string describe_services(const node_context& node, const std::vector<servic
   });
 }
 
-void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
-                         const http_reply& reply) {
-  const auto name = take_segment(rest);
-  const auto* owner = node->entity_host ? node->entity_host->find_service(name) : nullptr;
-  if (owner == nullptr || !owner->has_entities())
-    return reply.send(http_error(404, "there is no service " + name + " with entities"));
-  const auto gateway = node->registry->find(gateway_key(name));
-  if (!gateway)
-    return reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
-  reply.set_fallback(node->timing.request_timeout + event_loop_grace,
-                     unknown_response("the node stopped or did not respond in time"));
-  if (request.method == "GET" && rest.empty())
-    return post(gateway, list_requests(node, *owner, request, reply));
+void list_dead_letters(const routed_request& call) {
+  if (call.text("cursor").find_first_not_of("0123456789abcdef-") != std::string::npos)
+    return call.reply.send(http_error(400, "cursor: must be the cursor of the previous page"));
+  with_entity_service(call, [&](const entities::hosted_service& owner, const caf::actor& gateway) {
+    post(gateway, list_requests(call.node, owner, call.text("cursor"), call.reply));
+  });
+}
 
-  const auto id = take_segment(rest);
-  if (request.method != "POST" || (rest != "replay" && rest != "discard"))
-    return reply.send(http_error(404,
-                                 "the paths are GET /api/v1/dead-letters/SERVICE and POST "
-                                 "/api/v1/dead-letters/SERVICE/ID/replay or discard"));
-  const auto partition = entities::partition_of_dead_letter(id);
-  if (!partition || *partition >= owner->partitions)
-    return reply.send(http_error(404, "service " + name + " has no dead letter " + quote_key(id)));
-  post(gateway, execute_batch{{outbox_request(
-                    *partition,
-                    [&](auto step) {
-                      rest == "replay" ? step.setReplayDeadLetter(id)
-                                       : step.setDiscardDeadLetter(id);
-                    },
-                    [reply](const call_outcome& result) {
-                      reply.send(failure_of(result).value_or(http_response{200, "{}"}));
-                    })}});
+void replay_dead_letter(const routed_request& call) {
+  change_dead_letter(call, [&](auto step) { step.setReplayDeadLetter(call.names[1]); });
+}
+
+void discard_dead_letter(const routed_request& call) {
+  change_dead_letter(call, [&](auto step) { step.setDiscardDeadLetter(call.names[1]); });
 }
 
 }  // namespace understudy

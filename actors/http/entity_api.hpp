@@ -5,8 +5,7 @@
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/http/http_access.hpp"
-#include "runtime/net/http/http_server.hpp"
+#include "actors/http/route.hpp"
 
 #include <string>
 #include <vector>
@@ -24,11 +23,11 @@ struct entity_target {
   std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
 };
 
-/// Resolves `rest`, the path after SERVICE/, which is ENTITY/KEY/REQUEST, or ENTITY/KEY
+/// Resolves the entity type `name`, and `rest`, the end of the path. `rest` is KEY/REQUEST, or KEY
 /// for the GET of a state. Fails with not_found for an unknown or private name, and with
-/// invalid_input for a bad key.
-result<entity_target> resolve_entity(const service& owner, std::string_view rest,
-                                     const http_request& request);
+/// invalid_input for a bad key or for a parameter that the target does not take.
+result<entity_target> resolve_entity(const service& owner, const std::string& name,
+                                     std::string_view rest, const http_request& request);
 
 /// Returns the Invoke of `target` with the request `json`. An empty text stands for a request whose
 /// fields have their default values.
@@ -51,9 +50,9 @@ void stream_entity(const node_context& node, const std::string& service,
 std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs);
 
-/// Handles a request whose path continues with `rest` after /api/v1/dead-letters/: GET SERVICE with
-/// the optional query parameter `cursor`, or POST SERVICE/ID/replay or SERVICE/ID/discard.
-void handle_dead_letters(const node_ptr& node, std::string_view rest, const http_request& request,
-                         const http_reply& reply);
+/// Responds with a page of a service's dead letters, a message::DeadLetterList.
+void list_dead_letters(const routed_request& call);
+void replay_dead_letter(const routed_request& call);
+void discard_dead_letter(const routed_request& call);
 
 }  // namespace understudy

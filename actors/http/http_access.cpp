@@ -1,12 +1,10 @@
 #include "actors/http/http_access.hpp"
 
 #include "actors/http/admin_responses.hpp"
-#include "actors/http/operator_api.hpp"
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/net/http/entity_path.hpp"
 #include "runtime/node/audit.hpp"
-#include "runtime/service/key_set.hpp"
 
 namespace understudy {
 
@@ -27,29 +25,6 @@ std::vector<std::string> split_header_list(std::string_view list) {
     elements.emplace_back(element.substr(0, element.find_last_not_of(" \t") + 1));
   }
   return elements;
-}
-
-/// Returns `json` without white space, and with "..." for the rest of each long member of the
-/// top-level object. If only the end of the body were cut, one padded member could hide the others.
-std::string summarize_body(std::string_view json) {
-  constexpr std::size_t member_bytes_max = 256;
-  constexpr std::size_t summary_bytes_max = 16 * member_bytes_max;
-  std::string summary;
-  std::size_t member_bytes = 0;
-  int depth = 0;
-  bool is_quoted = false;
-  bool is_escaped = false;
-  for (const char c : json) {
-    if (summary.size() >= summary_bytes_max) return summary + "...";
-    if (c == '"' && !is_escaped) is_quoted = !is_quoted;
-    is_escaped = c == '\\' && !is_escaped;
-    if (c == ' ' || (c >= '\t' && c <= '\r')) continue;
-    if (!is_quoted && depth == 1 && (c == ',' || c == '}')) member_bytes = 0;
-    if (!is_quoted) depth += (c == '{' || c == '[') - (c == '}' || c == ']');
-    if (member_bytes < member_bytes_max) summary += c;
-    if (member_bytes++ == member_bytes_max) summary += "...";
-  }
-  return summary;
 }
 
 }  // namespace
@@ -108,19 +83,25 @@ http_response http_access::refuse(std::string_view needed) const {
   return response;
 }
 
-std::optional<http_response> http_access::check_by_default(const http_request& request,
-                                                           const http_reply& reply) const {
-  // Dead letters and pending work contain private messages.
-  if (request.method == "GET" && !request.path.starts_with("/api/v1/dead-letters/") &&
-      !is_operator_path(request.path)) {
-    if (is_open_to_all(request) || allows(user_role::read)) return std::nullopt;
-    return refuse("the role read for all keys");
-  }
-  if (!allows(user_role::operate)) return refuse("the role operate");
-  auto action = request.method + " " + encode_target(request);
-  if (const auto body = summarize_body(request.body); !body.empty())
-    action += " " + escape_key(body);
-  audit(std::move(action), reply);
+std::optional<http_response> http_access::check(user_role needed, const key_set& keys) const {
+  if (rights()->allows(needed, keys)) return std::nullopt;
+  return refuse(std::string{"the role "} + name_of(needed) +
+                (needed == user_role::operate ? "" : " for all keys that it may access"));
+}
+
+std::optional<http_response> http_access::authorize(user_role needed, key_set keys,
+                                                    const http_reply& reply) const {
+  if (auto refusal = check(needed, keys)) return refusal;
+  reply.set_filter([access = *this, needed, keys = std::move(keys)](http_response& response) {
+    // These responses reveal no data, and their outcome is more precise than `unknown`.
+    if (response.status == 202 || response.status == 503 || response.status == 504) return;
+    if (auto refusal = access.check(needed, keys))
+      response = needed == user_role::read
+                     ? std::move(*refusal)
+                     : http_failure(403, "unknown", "notPermitted",
+                                    "the client has lost its rights while the request was "
+                                    "running; the request may or may not have been executed");
+  });
   return std::nullopt;
 }
 

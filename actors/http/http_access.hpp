@@ -1,9 +1,6 @@
 #pragma once
 /// Authorizes the requests of the HTTP API. The HTTP server has already authenticated the client.
 ///
-/// The default is to deny: a GET request needs the role `read` for all keys, and any other request
-/// needs the role `operate`. A route that accesses single keys calls allows() itself.
-///
 /// Impersonation changes only the caller that an entity's handler sees. The role and the prefixes
 /// are always those of the authenticated user.
 
@@ -11,6 +8,7 @@
 
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/service/key_set.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <memory>
@@ -56,10 +54,12 @@ class http_access {
   /// `needed` completes the sentence "the request needs ...", for example "the role write".
   http_response refuse(std::string_view needed) const;
 
-  /// Applies the default rule to `request`. Returns the refusal, or nullopt if the request may
-  /// proceed. Audits each request that needs the role `operate`.
-  std::optional<http_response> check_by_default(const http_request& request,
-                                                const http_reply& reply) const;
+  /// Returns the refusal unless the client has the role `needed` for `keys`. An empty set stands
+  /// for all keys.
+  [[nodiscard]] std::optional<http_response> check(user_role needed, const key_set& keys) const;
+  /// Like check(), and repeats the check when `reply` is sent, which may be minutes later.
+  [[nodiscard]] std::optional<http_response> authorize(user_role needed, key_set keys,
+                                                       const http_reply& reply) const;
   /// Writes an audit line for `action` when `reply` is sent. `action` must be one line.
   void audit(std::string action, const http_reply& reply) const;
 

@@ -21,7 +21,7 @@ transfer_outcome no_reply_outcome() {
 
 http_response transfer_response(transfer_outcome::kind kind, const std::string& text) {
   switch (kind) {
-    case transfer_outcome::kind::rejected: return http_failure(409, "rejected", "rejected", text);
+    case transfer_outcome::kind::rejected: return conflict_response(text);
     case transfer_outcome::kind::unknown: return unknown_response(text);
     case transfer_outcome::kind::done: break;
   }

@@ -1,13 +1,17 @@
 #include "actors/http/nodes_api.hpp"
 
+#include "actors/cluster/recovery_plan.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/status/cluster_health.hpp"
+#include "actors/status/dashboard/dashboard_actor.hpp"
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/serialize.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "actors/http/api.capnp.h"
 
@@ -25,21 +29,55 @@ void send_command_reply(const http_reply& reply, std::uint64_t view_version,
               })});
 }
 
-void handle_recovery(const node_context& node, const http_request& request,
-                     const http_reply& reply) {
-  capnp::MallocMessageBuilder arena;
-  auto order = arena.initRoot<message::ClusterCommand::Recovery>();
-  if (auto parsed = from_json(request.body, order); !parsed)
-    return reply.send(http_error(400, parsed.error().text));
+constexpr const char* fixed_nodes_text =
+    "the nodes of this program are fixed; change the configuration file instead";
+
+result<metadata::recovery_plan> plan_from_reports(const cluster_snapshot& snapshot,
+                                                  const std::vector<std::string>& lost) {
+  std::map<std::string, capnp::MallocMessageBuilder> copies;  // A copy has no read limit.
+  metadata::node_statuses statuses;
+  for (const auto& name : snapshot.current)
+    if (const auto* known = snapshot.record.find(name)) {
+      copies[name].setRoot(opened_frame{known->report}.body<message::NodeReport>().getStatus());
+      statuses[name] = copies[name].getRoot<message::NodeStatus>();
+    }
+  return metadata::plan_recovery(*snapshot.view, lost, statuses);
+}
+
+/// Returns one word such as "lost:b+c,recover:kv:30,empty:kv:2", with the numbers of partitions.
+std::string summarize_recovery(const metadata::recovery_order& order) {
+  std::map<std::string, unsigned> counts;
+  for (const auto& each : order.groups)
+    ++counts[(each.starts_empty ? "empty:" : "recover:") + each.name];
+  auto text = fmt::format("lost:{}", fmt::join(order.lost, "+"));
+  for (const auto& [what, count] : counts) text += fmt::format(",{}:{}", what, count);
+  return text;
+}
+
+void recover_from_reports(const routed_request& call, const cluster_snapshot& snapshot) {
+  const auto body = call.body<message::RecoveryRequest>();
+  auto plan = plan_from_reports(snapshot, read_names(body.getLost()));
+  call.access.audit(
+      "POST " + call.request.path + (plan ? " " + summarize_recovery(plan->order) : ""),
+      call.reply);
+  if (!plan) return call.reply.send(conflict_response(plan.error().text));
+  if (plan->order.groups.empty())
+    return call.reply.send(conflict_response(metadata::no_recovery_text));
+  if (body.getPlan() != plan->id())
+    return call.reply.send(conflict_response(
+        "nothing was changed: the cluster has changed since the plan; repeat `recover`"));
   respond_with_command(
-      node, [&](auto command) { command.setRecover(order.asReader()); }, true, reply);
+      call, [&](auto command) { metadata::write_order(plan->order, command.initRecover()); }, true);
 }
 
 }  // namespace
 
-void respond_with_command(const node_context& node,
+void respond_with_command(const routed_request& call,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
-                          bool awaits_nodes, const http_reply& reply) {
+                          bool awaits_nodes) {
+  const auto& node = *call.node;
+  const auto& reply = call.reply;
+  if (!is_elastic(*node.view())) return reply.send(conflict_response(fixed_nodes_text));
   reply.set_fallback(node.timing.request_timeout + 3 * event_loop_grace,
                      unknown_response("the node does not respond; repeat the command"));
   const auto on_committed = [registry = node.registry, awaits_nodes,
@@ -56,7 +94,7 @@ void respond_with_command(const node_context& node,
       node, fill,
       [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
         if (!answer && answer.error().code == errc::invalid_config)
-          return reply.send(http_failure(409, "rejected", "rejected", answer.error().text));
+          return reply.send(conflict_response(answer.error().text));
         if (!answer) return reply.send(unknown_response(answer.error().text));
         reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {
           on_committed(view);
@@ -64,20 +102,22 @@ void respond_with_command(const node_context& node,
       });
 }
 
-http_response describe_node_keys(const node_context& node) {
-  const auto view = node.view();
-  if (view->generation() == 0) return http_error(503, "the node has no cluster view yet");
+void send_node_keys(const routed_request& call) {
+  const auto view = call.node->view();
+  if (view->generation() == 0)
+    return call.reply.send(http_error(503, "the node has no cluster view yet"));
   const auto& revoked = view->revoked_keys;
   std::vector<std::string> pinned;
   for (const auto& each : view->nodes)
     if (!each.key_hash.empty()) pinned.push_back(each.key_hash);
-  return {200, make_json<message::NodeKeys>([&](auto out) {
-            write_names(revoked, out.initRevoked(static_cast<unsigned>(revoked.size())));
-            write_names(pinned, out.initPinned(static_cast<unsigned>(pinned.size())));
-          })};
+  call.reply.send({200, make_json<message::NodeKeys>([&](auto out) {
+                     write_names(revoked, out.initRevoked(static_cast<unsigned>(revoked.size())));
+                     write_names(pinned, out.initPinned(static_cast<unsigned>(pinned.size())));
+                   })});
 }
 
-http_response describe_view(const node_context& node) {
+void send_view(const routed_request& call) {
+  const auto& node = *call.node;
   auto view = *node.view();
   view.tokens.clear();
   view.users = {};
@@ -89,45 +129,57 @@ http_response describe_view(const node_context& node) {
   out.setNode(node.name);
   out.setView(kj::arrayPtr(encoded.data(), encoded.size()).asBytes());
   const auto words = capnp::messageToFlatArray(arena);
-  return {200, {words.asChars().begin(), words.asChars().size()}, capnp_content_type};
+  call.reply.send({200, {words.asChars().begin(), words.asChars().size()}, capnp_content_type});
 }
 
-void handle_node_command(const node_context& node, const http_request& request,
-                         const http_reply& reply) {
-  if (!is_elastic(*node.view()))
-    return reply.send(
-        http_failure(409, "rejected", "rejected",
-                     "the nodes of this program are fixed; change the configuration file instead"));
-  const auto target = request.path.substr(std::min(request.path.size(), nodes_path.size() + 1));
-  if (target == "recover") return handle_recovery(node, request, reply);
-  if (target == "pause" || target == "resume" || target == "cancel")
-    return respond_with_command(
-        node,
-        [&](message::ClusterCommand::Builder command) {
-          target == "pause"    ? command.setPauseMoves()
-          : target == "resume" ? command.setResumeMoves()
-                               : command.setCancelMoves();
-        },
-        true, reply);
-  const auto slash = target.find('/');
-  const auto name = target.substr(0, slash);
-  const auto action = slash == std::string::npos ? "" : target.substr(slash + 1);
-  if (name.empty() ||
-      (action != "drain" && action != "undrain" && action != "remove" && action != "revoke"))
-    return reply.send(http_error(404,
-                                 "the path is /api/v1/nodes/NAME/drain, undrain, remove or revoke, "
-                                 "or /api/v1/nodes/pause, resume or cancel"));
-  if (action == "revoke" && !node.certificates)
-    return reply.send(http_failure(409, "rejected", "rejected",
-                                   "without TLS, nodes have no keys; use `nodes remove`"));
-  if (!request.query.empty()) return reply.send(http_error(400, "this path has no parameters"));
-  const auto fill = [&](message::ClusterCommand::Builder command) {
-    if (action == "revoke") return command.setRevokeNode(name);
-    if (action == "drain") return command.setDrain(name);
-    return action == "undrain" ? command.setUndrain(name) : command.setRemove(name);
+void drain_node(const routed_request& call) {
+  respond_with_command(
+      call, [&](auto command) { command.setDrain(call.names[0]); }, false);
+}
+
+void undrain_node(const routed_request& call) {
+  respond_with_command(
+      call, [&](auto command) { command.setUndrain(call.names[0]); }, false);
+}
+
+void remove_node(const routed_request& call) {
+  const bool revokes_keys = call.node->certificates != nullptr;
+  respond_with_command(
+      call, [&](auto command) { command.setRemove(call.names[0]); }, revokes_keys);
+}
+
+void revoke_node_keys(const routed_request& call) {
+  if (!call.node->certificates)
+    return call.reply.send(
+        conflict_response("without TLS, nodes have no keys; use `nodes remove`"));
+  respond_with_command(
+      call, [&](auto command) { command.setRevokeNode(call.names[0]); }, true);
+}
+
+void pause_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setPauseMoves(); }, true);
+}
+
+void resume_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setResumeMoves(); }, true);
+}
+
+void cancel_moves(const routed_request& call) {
+  respond_with_command(
+      call, [](auto command) { command.setCancelMoves(); }, true);
+}
+
+void recover_cluster(const routed_request& call) {
+  if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
+  call.reply.set_fallback(call.node->timing.request_timeout + event_loop_grace,
+                          unknown_response("the node does not respond; repeat the command"));
+  const auto on_reports = [call](const auto& snapshot) {
+    call.reply.run_on_worker([call, snapshot] { recover_from_reports(call, *snapshot); });
   };
-  const bool revokes_keys = node.certificates && (action == "revoke" || action == "remove");
-  respond_with_command(node, fill, revokes_keys, reply);
+  post(call.node->registry->find(dashboard_key()),
+       cluster_query{on_reports, /*needs_new_collection=*/true});
 }
 
 }  // namespace understudy

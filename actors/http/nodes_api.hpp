@@ -2,7 +2,7 @@
 /// The HTTP routes that change the nodes of the cluster, and the route from which commands learn
 /// the cluster view. GET /api/v1/nodes belongs to the dashboard, which collects the nodes' reports.
 
-#include "runtime/net/http/http_server.hpp"
+#include "actors/http/route.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <string_view>
@@ -13,24 +13,32 @@ inline constexpr std::string_view nodes_path = "/api/v1/nodes";
 inline constexpr std::string_view view_path = "/api/v1/view";
 inline constexpr std::string_view node_keys_path = "/api/v1/node-keys";
 
-/// Returns a message::NodeKeys as JSON. Needs no login, because a command reads it before it trusts
-/// any node with a secret.
-http_response describe_node_keys(const node_context& node);
+/// Responds with a message::NodeKeys as JSON. Needs no login, because a command reads it before it
+/// trusts any node with a secret.
+void send_node_keys(const routed_request& call);
 
-/// Returns the response to GET /api/v1/view, which is a message::ViewDescription.
-http_response describe_view(const node_context& node);
+/// Responds with a message::ViewDescription.
+void send_view(const routed_request& call);
 
-/// Sends the command that `fill` writes to the controller, and responds like handle_node_command().
-/// With `awaits_nodes`, first waits up to 2 s until all nodes have the new view.
-void respond_with_command(const node_context& node,
+/// Sends the command that `fill` writes to the controller. The response is a
+/// message::NodeCommandReply as JSON, with the status 200 once the controller has committed the
+/// command, 409 if the controller has rejected it, and 504 if no controller has replied. With
+/// `awaits_nodes`, first waits up to 2 s until all nodes have the new view.
+void respond_with_command(const routed_request& call,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
-                          bool awaits_nodes, const http_reply& reply);
+                          bool awaits_nodes);
 
-/// Handles POST /api/v1/nodes/NAME/ACTION, where ACTION is drain, undrain or remove. The caller has
-/// checked the role `operate`. The response is a message::NodeCommandReply as JSON, with the status
-/// 200 once the controller has committed the command, 409 if the controller has rejected the
-/// command, and 504 if no controller has replied.
-void handle_node_command(const node_context& node, const http_request& request,
-                         const http_reply& reply);
+// These handlers respond like respond_with_command().
+void drain_node(const routed_request& call);
+void undrain_node(const routed_request& call);
+void remove_node(const routed_request& call);
+void revoke_node_keys(const routed_request& call);
+void pause_moves(const routed_request& call);
+void resume_moves(const routed_request& call);
+void cancel_moves(const routed_request& call);
+
+/// Plans a recovery from the reports of the running nodes, and carries the plan out if it is the
+/// one that the operator has confirmed. No client can thus reset a group that has a majority.
+void recover_cluster(const routed_request& call);
 
 }  // namespace understudy

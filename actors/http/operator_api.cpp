@@ -26,31 +26,12 @@ struct unknown_name : rejected {
   using rejected::rejected;
 };
 
-std::string parameter(const http_request& request, const char* name) {
-  const auto found = request.query.find(name);
-  return found == request.query.end() ? std::string{} : found->second;
-}
-
-std::uint64_t number_parameter(const http_request& request, const char* name,
-                               std::uint64_t fallback, std::uint64_t min, std::uint64_t max) {
-  if (!request.query.contains(name)) return fallback;
-  const auto text = parameter(request, name);
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{} || end != text.data() + text.size() || number < min || number > max)
-    throw rejected{fmt::format("{}: must be a number from {} to {}", name, min, max)};
-  return number;
-}
-
-void allow_parameters(const http_request& request, std::initializer_list<std::string_view> names) {
-  if (const auto error = validate_query(request, names); !error.empty()) throw rejected{error};
-}
-
 /// The requests to the partitions that answer one HTTP request. Only the event loop accesses the
 /// object once it has started.
 class partition_round : public std::enable_shared_from_this<partition_round> {
  public:
   /// Builds the body of the response from the replies, and from the cursor of the next page.
+  /// Returns an empty string if it responds in another way.
   using writer =
       std::function<std::string(const std::vector<partition_reply>&, const std::string&)>;
 
@@ -89,6 +70,12 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
             "{} of {} partitions have confirmed the request; repeat it to complete it ({})",
             replies_.size(), places_.size(), failure_)));
       });
+  }
+
+  /// Asks only one partition of the selected service.
+  void ask_one(std::uint32_t partition) {
+    places_ = {places_.at(partition)};
+    ask_all(false);
   }
 
   /// Asks one partition after another from `cursor` on, until the page has `limit` results or has
@@ -145,7 +132,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
 
   void respond(std::string cursor) {
     reply_.run_on_worker([self = shared_from_this(), cursor = std::move(cursor)] {
-      self->reply_.send({200, self->write_(self->replies_, cursor)});
+      if (auto body = self->write_(self->replies_, cursor); !body.empty())
+        self->reply_.send({200, std::move(body)});
     });
   }
 
@@ -183,68 +171,189 @@ std::string report_nothing(const std::vector<partition_reply>&, const std::strin
   return "{}";
 }
 
+bool mentions_receiver(const std::vector<partition_reply>& replies, const std::string& service,
+                       const std::string& receiver) {
+  const auto is_in = [&](auto list) {
+    for (const auto each : list)
+      if (each.getService() == service && each.getReceiver() == receiver) return true;
+    return false;
+  };
+  return std::ranges::any_of(replies, [&](const partition_reply& each) {
+    const auto summary = each.open();
+    return is_in(summary->getTotals()) || is_in(summary->getRules());
+  });
+}
+
 /// Handles one request for an operator's path. The functions throw `rejected` for invalid input.
 class operator_call {
  public:
-  operator_call(const node_ptr& node, const http_request& request, const http_reply& reply)
-      : node_(node), host_(*node->entity_host), request_(request), reply_(reply) {}
-
-  /// `path` holds the segments after /api/v1/.
-  void dispatch(const std::vector<std::string>& path) {
-    const auto is = [&](const char* method, const char* first, std::size_t size) {
-      return request_.method == method && path[0] == first && path.size() == size;
-    };
-    if (is("GET", "entities", 3))
-      return request_.query.contains("key") ? inspect(path[1], path[2])
-                                            : list_stuck(path[1], path[2]);
-    if (is("POST", "entities", 4)) return broadcast(path[1], path[2], path[3]);
-    if (is("GET", "pending", 1)) return summarize();
-    if (is("GET", "pending", 3)) return list_pending(path[1], path[2]);
-    if (is("POST", "pending", 4) && (path[3] == "park" || path[3] == "unpark"))
-      return change_rule(path[1], path[2], path[3] == "park");
-    if (is("POST", "broadcasts", 3) && path[2] == "cancel")
-      return round(
-                 nullptr, [id = path[1]](auto step) { step.setCancelBroadcast(id); },
-                 report_removal)
-          ->ask_all(false);
-    throw unknown_name{"no such path"};
+  /// Runs one of the functions below, and responds if it throws.
+  static void run(const routed_request& call, void (operator_call::*handle)() const) try {
+    const auto& host = call.node->entity_host;
+    if (!host || std::ranges::none_of(host->services(), &hosted_service::has_entities))
+      throw unknown_name{"this program has no entities"};
+    (operator_call{call}.*handle)();
+  } catch (const unknown_name& e) {
+    call.reply.send(http_error(404, e.what()));
+  } catch (const rejected& e) {
+    call.reply.send(http_error(400, e.what()));
   }
 
-  void list_keys(const std::string& service, const std::string& entity) {
-    allow_parameters(request_, {"prefix", "cursor", "limit"});
-    find_entity(service, entity);
-    const auto fill = [entity,
-                       prefix = parameter(request_, "prefix")](OperatorRequest::Builder step) {
+  void list_keys() const {
+    const auto prefix = key_parameter("prefix");
+    if (const auto refusal =
+            call_.access.authorize(user_role::read, {.keys = {prefix}}, call_.reply))
+      return call_.reply.send(*refusal);
+    const auto fill = [entity = find_entity().name, prefix](OperatorRequest::Builder step) {
       step.initListKeys().setEntity(entity);
       step.getListKeys().setPrefix(data_of(prefix));
     };
-    page(round(host_.find_service(service), fill, key_list));
+    page(round(host_.find_service(call_.names[0]), fill, key_list));
+  }
+
+  void inspect() const {
+    const auto& entity = find_entity();
+    const auto key = key_parameter("key");
+    const auto write = [&host = host_, &entity, key](const auto& replies,
+                                                     const std::string& failure) {
+      return make_json<message::EntityReport>([&](message::EntityReport::Builder out) {
+        out.setEntity(entity.name + "[" + escape_key(key) + "]");
+        write_entity_report(out, host, entity, replies);
+        if (!failure.empty())
+          out.initIncomplete(1).set(0, "a partition has not replied: " + failure);
+      });
+    };
+    const auto fill = [service = call_.names[0], &entity, key](auto step) {
+      entities::set_address(step.initInspect(), {service, entity.name}, key);
+    };
+    round(nullptr, fill, write)->ask_all(true);
+  }
+
+  void list_stuck() const {
+    const auto& entity = find_entity();
+    if (call_.text("stuck_seconds").empty())
+      throw rejected{"pass the parameter key or stuck_seconds"};
+    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
+                       seconds = call_.number("stuck_seconds", 0)](OperatorRequest::Builder step) {
+      auto filter = step.initFindWork().initStuck();
+      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
+      filter.setAgeMillis(static_cast<std::int64_t>(seconds) * 1000);
+    };
+    page(round(nullptr, fill, key_list));
+  }
+
+  void send() const {
+    const auto& entity = find_entity();
+    const auto* owner = host_.find_service(call_.names[0]);
+    const auto* handler = entity.find(type_id(&entity, call_.names[2]));
+    if (handler == nullptr || handler->is_read_only)
+      throw rejected{entity.name + " has no handler for " + call_.names[2] + " that can write"};
+    if (owner->is_multi_writer && !entity.tolerates_repeats)
+      throw rejected{owner->name() + " has several writers, so " + entity.name +
+                     " could get the message twice, but does not declare tolerates_repeats"};
+    const auto id = call_.text("id");
+    if (id.empty() || id.size() > 64 ||
+        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") != id.npos)
+      throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
+    capnp::MallocMessageBuilder body;
+    if (const auto parsed = from_json(call_.request.body.empty() ? "{}" : call_.request.body,
+                                      body.initRoot<capnp::DynamicStruct>(handler->request));
+        !parsed)
+      throw rejected{parsed.error().text};
+    const auto key = key_parameter("key");
+    const auto rate = static_cast<double>(call_.number("rate", 1000)) / owner->partitions;
+    const auto fill = [id, &entity, rate, key, prefix = key_parameter("prefix"),
+                       type_id = handler->type(),
+                       bytes = to_bytes(body)](OperatorRequest::Builder step) {
+      auto sent = step.initSend();
+      sent.setId(id);
+      sent.setEntity(entity.name);
+      sent.setType(type_id);
+      sent.setBody(data_of(bytes));
+      sent.setRatePerSecond(rate);
+      key.empty() ? sent.setPrefix(data_of(prefix)) : sent.setKey(data_of(key));
+    };
+    const auto started = round(owner, fill, report_nothing);
+    key.empty() ? started->ask_all(false)
+                : started->ask_one(owner->partition_of_entity(entity.name, key));
+  }
+
+  void cancel() const {
+    const auto fill = [id = call_.names[0]](auto step) { step.setCancelBroadcast(id); };
+    round(nullptr, fill, report_removal)->ask_all(false);
+  }
+
+  void summarize() const {
+    const auto write = [&host = host_](const auto& replies, const std::string& failure) {
+      return make_json<message::PendingSummary>([&](message::PendingSummary::Builder out) {
+        write_pending_summary(out, host, replies);
+        if (!failure.empty()) out.setIncomplete("a partition has not replied: " + failure);
+      });
+    };
+    round(
+        nullptr, [](auto step) { step.setSummarize(); }, write)
+        ->ask_all(true);
+  }
+
+  void list_pending() const { if_receiver_exists(&operator_call::find_work); }
+  void park() const { if_receiver_exists(&operator_call::set_rule); }
+
+  void unpark() const {
+    const auto fill = [write = rule()](auto step) { write(step.initUnpark()); };
+    round(nullptr, fill, report_removal)->ask_all(false);
   }
 
  private:
+  explicit operator_call(const routed_request& call)
+      : call_(call), host_(*call.node->entity_host) {}
+
   std::shared_ptr<partition_round> round(const hosted_service* only, operator_filler fill,
                                          partition_round::writer write) const {
-    return std::make_shared<partition_round>(node_, only, reply_, std::move(fill),
+    return std::make_shared<partition_round>(call_.node, only, call_.reply, std::move(fill),
                                              std::move(write));
   }
   void page(const std::shared_ptr<partition_round>& started) const {
-    started->ask_for_page(
-        parameter(request_, "cursor"),
-        static_cast<std::uint32_t>(number_parameter(request_, "limit", 100, 1, 1000)));
+    started->ask_for_page(call_.text("cursor"),
+                          static_cast<std::uint32_t>(call_.number("limit", 100)));
   }
 
-  const detail::receiver_info* find_receiver(const std::string& service,
-                                             const std::string& name) const {
-    const auto* owner = host_.find_service(service);
-    if (owner == nullptr) throw unknown_name{"there is no service " + service};
-    return owner->find(name);
+  /// Returns the receiver that the path names, or null if the program lacks it.
+  const detail::receiver_info* find_receiver() const {
+    const auto* owner = host_.find_service(call_.names[0]);
+    return owner == nullptr ? nullptr : owner->find(call_.names[1]);
   }
-  const detail::receiver_info& find_entity(const std::string& service,
-                                           const std::string& name) const {
-    const auto* found = find_receiver(service, name);
+  const detail::receiver_info& find_entity() const {
+    const auto& service = call_.names[0];
+    if (host_.find_service(service) == nullptr)
+      throw unknown_name{"there is no service " + service};
+    const auto* found = find_receiver();
     if (found == nullptr || found->kind != detail::receiver_kind::entity)
-      throw unknown_name{"service " + service + " has no entity type " + name};
+      throw unknown_name{"service " + service + " has no entity type " + call_.names[1]};
     return *found;
+  }
+
+  /// Calls `then` if the receiver of the path exists, so that a misspelled name is an error. A
+  /// receiver that a release has removed exists while it has pending work or a rule.
+  void if_receiver_exists(void (operator_call::*then)() const) const {
+    if (find_receiver() != nullptr) return (this->*then)();
+    const auto decide = [call = call_, then](const auto& replies, const std::string&) {
+      if (mentions_receiver(replies, call.names[0], call.names[1]))
+        run(call, then);
+      else
+        call.reply.send(http_error(
+            404, "service " + call.names[0] + " has no entity type or effect " + call.names[1]));
+      return std::string{};
+    };
+    round(
+        nullptr, [](auto step) { step.setSummarize(); }, decide)
+        ->ask_all(true);
+  }
+
+  /// Returns the parameter `name`, which is a key or a prefix, or an empty string if it is absent.
+  std::string key_parameter(const char* name) const {
+    auto key = call_.text(name);
+    if (!key.empty()) detail::check_entity_key(key);
+    return key;
   }
 
   /// Returns the id of the message type `name` of `receiver`, which may be null. The answer that
@@ -267,107 +376,18 @@ class operator_call {
                        "; `pending list` shows the types, or their ids as @0x..."};
   }
 
-  std::function<void(message::ParkRule::Builder)> rule_of(const std::string& service,
-                                                          const std::string& receiver) const {
-    const auto* owner = host_.find_service(service);
-    return [service, receiver,
-            type = type_id(owner ? owner->find(receiver) : nullptr, parameter(request_, "type")),
-            key = parameter(request_, "key"),
-            discards = parameter(request_, "discard") == "true"](auto rule) {
-      rule.setService(service);
-      rule.setReceiver(receiver);
-      rule.setType(type);
-      rule.setKey(data_of(key));
-      rule.setDiscards(discards);
+  std::function<void(message::ParkRule::Builder)> rule() const {
+    return [names = call_.names, type = type_id(find_receiver(), call_.text("type")),
+            key = key_parameter("key"), discards = call_.is_true("discard")](auto out) {
+      out.setService(names[0]);
+      out.setReceiver(names[1]);
+      out.setType(type);
+      out.setKey(data_of(key));
+      out.setDiscards(discards);
     };
   }
 
-  void inspect(const std::string& service, const std::string& name) {
-    allow_parameters(request_, {"key"});
-    const auto& entity = find_entity(service, name);
-    const auto key = parameter(request_, "key");
-    detail::check_entity_key(key);
-    const auto write = [&host = host_, &entity, key](const auto& replies,
-                                                     const std::string& failure) {
-      return make_json<message::EntityReport>([&](message::EntityReport::Builder out) {
-        out.setEntity(entity.name + "[" + escape_key(key) + "]");
-        write_entity_report(out, host, entity, replies);
-        if (!failure.empty())
-          out.initIncomplete(1).set(0, "a partition has not replied: " + failure);
-      });
-    };
-    round(
-        nullptr,
-        [service, name, key](auto step) {
-          entities::set_address(step.initInspect(), {service, name}, key);
-        },
-        write)
-        ->ask_all(true);
-  }
-
-  void list_stuck(const std::string& service, const std::string& name) {
-    allow_parameters(request_, {"stuck_seconds", "prefix", "cursor", "limit"});
-    find_entity(service, name);
-    if (!request_.query.contains("stuck_seconds"))
-      throw rejected{"pass the parameter key or stuck_seconds"};
-    const auto fill = [service, name, prefix = parameter(request_, "prefix"),
-                       seconds = number_parameter(request_, "stuck_seconds", 0, 0, UINT32_MAX)](
-                          OperatorRequest::Builder step) {
-      auto filter = step.initFindWork().initStuck();
-      entities::set_address(filter.initEntities(), {service, name}, prefix);
-      filter.setAgeMillis(static_cast<std::int64_t>(seconds) * 1000);
-    };
-    page(round(nullptr, fill, key_list));
-  }
-
-  void broadcast(const std::string& service, const std::string& name, const std::string& type) {
-    allow_parameters(request_, {"id", "rate"});
-    const auto& entity = find_entity(service, name);
-    const auto* owner = host_.find_service(service);
-    const auto* handler = entity.find(type_id(&entity, type));
-    if (handler == nullptr || handler->is_read_only)
-      throw rejected{name + " has no handler for " + type + " that can write"};
-    if (owner->is_multi_writer && !entity.tolerates_repeats)
-      throw rejected{service + " has several writers, so " + name +
-                     " could get the message twice, but does not declare tolerates_repeats"};
-    const auto id = parameter(request_, "id");
-    if (id.empty() || id.size() > 64 ||
-        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") != id.npos)
-      throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
-    capnp::MallocMessageBuilder body;
-    if (const auto parsed = from_json(request_.body.empty() ? "{}" : request_.body,
-                                      body.initRoot<capnp::DynamicStruct>(handler->request));
-        !parsed)
-      throw rejected{parsed.error().text};
-    const auto rate = static_cast<double>(number_parameter(request_, "rate", 1000, 1, 1'000'000)) /
-                      owner->partitions;
-    const auto fill = [id, name, rate, type_id = handler->type(),
-                       bytes = to_bytes(body)](OperatorRequest::Builder step) {
-      auto started = step.initStartBroadcast();
-      started.setId(id);
-      started.setEntity(name);
-      started.setType(type_id);
-      started.setBody(data_of(bytes));
-      started.setRatePerSecond(rate);
-    };
-    round(owner, fill, report_nothing)->ask_all(false);
-  }
-
-  void summarize() {
-    allow_parameters(request_, {});
-    const auto write = [&host = host_](const auto& replies, const std::string& failure) {
-      return make_json<message::PendingSummary>([&](message::PendingSummary::Builder out) {
-        write_pending_summary(out, host, replies);
-        if (!failure.empty()) out.setIncomplete("a partition has not replied: " + failure);
-      });
-    };
-    round(
-        nullptr, [](auto step) { step.setSummarize(); }, write)
-        ->ask_all(true);
-  }
-
-  void list_pending(const std::string& service, const std::string& receiver) {
-    allow_parameters(request_, {"type", "key", "cursor", "limit"});
+  void find_work() const {
     const auto write = [&host = host_](const std::vector<partition_reply>& replies,
                                        const std::string& cursor) {
       return make_json<message::PendingList>([&](message::PendingList::Builder out) {
@@ -378,62 +398,54 @@ class operator_call {
       });
     };
     page(round(
-        nullptr,
-        [fill = rule_of(service, receiver)](auto step) { fill(step.initFindWork().initRule()); },
-        write));
+        nullptr, [fill = rule()](auto step) { fill(step.initFindWork().initRule()); }, write));
   }
 
-  void change_rule(const std::string& service, const std::string& receiver, bool is_park) {
-    allow_parameters(request_, {"type", "key", "discard"});
-    const auto fill = [is_park,
-                       write_rule = rule_of(service, receiver)](OperatorRequest::Builder step) {
-      write_rule(is_park ? step.initPark() : step.initUnpark());
-    };
-    round(nullptr, fill, is_park ? report_nothing : report_removal)->ask_all(false);
+  void set_rule() const {
+    const auto fill = [write = rule()](auto step) { write(step.initPark()); };
+    round(nullptr, fill, report_nothing)->ask_all(false);
   }
 
-  const node_ptr& node_;
+  const routed_request& call_;
   const entities::entity_host& host_;
-  const http_request& request_;
-  const http_reply& reply_;
 };
-
-template <class F>
-void run_operator_call(const node_ptr& node, const http_request& request, const http_reply& reply,
-                       F f) try {
-  if (!node->entity_host ||
-      std::ranges::none_of(node->entity_host->services(), &hosted_service::has_entities))
-    throw unknown_name{"this program has no entities"};
-  operator_call call{node, request, reply};
-  f(call);
-} catch (const unknown_name& e) {
-  reply.send(http_error(404, e.what()));
-} catch (const rejected& e) {
-  reply.send(http_error(400, e.what()));
-}
 
 }  // namespace
 
-bool is_operator_path(std::string_view path) {
-  return path.starts_with("/api/v1/entities/") || path.starts_with("/api/v1/pending") ||
-         path.starts_with("/api/v1/broadcasts/");
+void list_entity_keys(const routed_request& call) {
+  operator_call::run(call, &operator_call::list_keys);
 }
 
-void handle_operator_request(const node_ptr& node, const http_request& request,
-                             const http_reply& reply) {
-  std::vector<std::string> segments{""};
-  for (const char c : request.path.substr(std::string_view{"/api/v1/"}.size()))
-    c == '/' ? void(segments.emplace_back()) : segments.back().push_back(c);
-  run_operator_call(node, request, reply, [&](operator_call& call) { call.dispatch(segments); });
+void inspect_entity(const routed_request& call) {
+  operator_call::run(call, &operator_call::inspect);
 }
 
-void list_entity_keys(const node_ptr& node, const std::string& service, const std::string& entity,
-                      const http_request& request, const http_access& access,
-                      const http_reply& reply) {
-  if (!access.allows(user_role::read, parameter(request, "prefix")))
-    return reply.send(access.refuse("access to all keys with the given prefix"));
-  run_operator_call(node, request, reply,
-                    [&](operator_call& call) { call.list_keys(service, entity); });
+void list_stuck_entities(const routed_request& call) {
+  operator_call::run(call, &operator_call::list_stuck);
+}
+
+void send_to_entities(const routed_request& call) {
+  operator_call::run(call, &operator_call::send);
+}
+
+void cancel_broadcast(const routed_request& call) {
+  operator_call::run(call, &operator_call::cancel);
+}
+
+void summarize_pending_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::summarize);
+}
+
+void list_pending_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::list_pending);
+}
+
+void park_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::park);
+}
+
+void unpark_work(const routed_request& call) {
+  operator_call::run(call, &operator_call::unpark);
 }
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #include "actors/http/settings_api.hpp"
 
+#include "actors/cluster/settings_rules.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "runtime/cluster/node_settings.hpp"
@@ -13,72 +14,88 @@ namespace understudy {
 
 namespace {
 
-status check_shared_text(bool is_users, const std::string& text) {
-  if (is_users) {
-    const auto users = user_table::parse(text, "the users");
-    return users ? status{done{}} : users.error();
+/// Returns the text that `call` addresses. Responds and returns nullopt if the node has none.
+std::optional<versioned_text> current_text(const routed_request& call) {
+  const auto& node = *call.node;
+  if (node.settings && node.view()->generation() > 0) {
+    const auto shared = node.settings->current();
+    return call.request.path == users_path ? shared->users : shared->settings;
   }
-  const auto settings = parse_shared_settings(text);
-  return settings ? status{done{}} : settings.error();
+  call.reply.send(
+      node.settings
+          ? http_failure(
+                503, "rejected", "stopping",
+                "the node has not received the cluster's settings yet; start the other nodes")
+          : http_error(404, "this program reads its settings and users from files"));
+  return std::nullopt;
 }
 
-void replace_shared_text(const node_context& node, const http_request& request,
-                         const versioned_text& current, const http_access& access,
-                         const http_reply& reply) {
-  const bool is_users = request.path == users_path;
-  capnp::MallocMessageBuilder arena;
-  auto body = arena.initRoot<message::SharedText>();
-  if (request.body.size() > (2u << 20) || !from_json(request.body, body) ||
-      body.getText().size() == 0)
-    return reply.send(http_error(
-        400,
-        "the body must be a JSON object of at most 2 MiB, with the text and version from a GET"));
-  const versioned_text next{body.getText().cStr(), body.getVersion()};
-  if (const auto valid = check_shared_text(is_users, next.text); !valid)
-    return reply.send(http_error(400, valid.error().text));
-  // The audit line must show the difference to the version that is replaced.
-  if (next.version != current.version)
-    return reply.send(
-        http_failure(409, "rejected", "rejected", std::string{concurrent_change_text}));
-  const auto describe = is_users ? describe_users_change : describe_settings_change;
-  access.audit("POST " + request.path + " " + describe(current.text, next.text), reply);
-  respond_with_command(
-      node,
-      [&](message::ClusterCommand::Builder command) {
-        auto shared = command.initUpdateShared();
-        write_text(next, is_users ? shared.initUsers() : shared.initSettings());
-      },
-      true, reply);
+/// Returns the text that the body of `call` replaces. Responds and returns nullopt if the new text
+/// has not been `parsed`, or if the body names another version.
+template <class Parsed>
+std::optional<versioned_text> replaced_text(const routed_request& call,
+                                            const result<Parsed>& parsed) {
+  const auto body = call.body<message::SharedText>();
+  auto current = current_text(call);
+  if (!current) return std::nullopt;
+  if (body.getText().size() == 0)
+    call.reply.send(http_error(400, "the body must have the text and the version from a GET"));
+  else if (!parsed)
+    call.reply.send(http_error(400, parsed.error().text));
+  else if (body.getVersion() != current->version)
+    call.reply.send(conflict_response(concurrent_change_text));
+  else
+    return current;
+  return std::nullopt;
 }
 
 }  // namespace
 
-void handle_shared_text(const node_ptr& node, http_request request, const http_access& access,
-                        const http_reply& reply) {
-  const bool is_users = request.path == users_path;
-  const bool is_read = request.method == "GET";
-  const auto needed = is_read && !is_users ? user_role::read : user_role::operate;
-  if (!access.allows(needed))
-    return reply.send(access.refuse(std::string{"the role "} + name_of(needed)));
-  if (!node->settings)
-    return reply.send(http_error(404, "this program reads its settings and users from files"));
-  if (node->view()->generation() == 0)
-    return reply.send(http_failure(
-        503, "rejected", "stopping",
-        "the node has not received the cluster's settings yet; start the other nodes"));
-  reply.run_on_worker([node, is_users, is_read, access, reply, request = std::move(request)] {
-    const auto shared = node->settings->current();
-    const auto& current = is_users ? shared->users : shared->settings;
-    if (!is_read) return replace_shared_text(*node, request, current, access, reply);
-    if (is_users) access.audit("GET " + request.path, reply);
-    reply.send({200,
-                make_json<message::SharedText>([&](auto out) {
-                  out.setText(current.text);
-                  out.setVersion(current.version);
-                }),
-                "application/json",
-                {{"Cache-Control", "no-store"}}});
-  });
+void send_shared_text(const routed_request& call) {
+  if (const auto current = current_text(call))
+    call.reply.send({200,
+                     make_json<message::SharedText>([&](auto out) {
+                       out.setText(current->text);
+                       out.setVersion(current->version);
+                     }),
+                     "application/json",
+                     {{"Cache-Control", "no-store"}}});
+}
+
+void replace_users(const routed_request& call) {
+  const std::string wanted = call.body<message::SharedText>().getText();
+  const auto current = replaced_text(call, user_table::parse(wanted, "the users"));
+  if (!current) return;
+  const auto text =
+      revise_users(current->text, wanted, call.node->cluster_time_ms(), call.is_true("force"));
+  call.access.audit("POST " + encode_target(call.request) + " " +
+                        describe_users_change(current->text, text ? *text : wanted),
+                    call.reply);
+  if (!text) return call.reply.send(conflict_response(text.error().text));
+  respond_with_command(
+      call,
+      [&](auto command) {
+        write_text({*text, current->version}, command.initUpdateShared().initUsers());
+      },
+      /*awaits_nodes=*/true);
+}
+
+void replace_settings(const routed_request& call, const settings_check& check, bool only_checks) {
+  const std::string wanted = call.body<message::SharedText>().getText();
+  const auto current = replaced_text(call, parse_shared_settings(wanted));
+  if (!current) return;
+  call.access.audit(
+      "POST " + call.request.path + " " + describe_settings_change(current->text, wanted),
+      call.reply);
+  const versioned_text next{with_removed_services(wanted, current->text), current->version};
+  const auto view = call.node->view();
+  auto valid = metadata::check_shared(*view, next, {});
+  if (valid && check) valid = check(*view, next.text, call.is_true("new_tables"));
+  if (!valid) return call.reply.send(conflict_response(valid.error().text));
+  if (only_checks) return call.reply.send({200, "{}"});
+  respond_with_command(
+      call, [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); },
+      /*awaits_nodes=*/true);
 }
 
 }  // namespace understudy

@@ -29,23 +29,24 @@ struct token_request {
   join_token token;
 };
 
-result<token_request> parse_token_request(const std::string& body) {
+result<token_request> parse_token_request(const routed_request& call) {
   constexpr std::size_t body_bytes_max = 64u << 10;
   constexpr std::int64_t year_seconds = 366 * 86'400;
   const failure invalid{errc::invalid_input,
                         "the body must be a JSON object of at most 64 KiB with valid_seconds (1 to "
                         "31622400), uses (1 to 256), hosts (up to 16), replaces (a node's name, "
                         "with one use) and authority (PEM text), all optional"};
-  capnp::MallocMessageBuilder arena;
-  auto parsed = arena.initRoot<message::TokenRequest>();
-  if (body.size() > body_bytes_max || !from_json(body.empty() ? "{}" : body, parsed))
+  const auto parsed = call.body<message::TokenRequest>();
+  if (call.request.body.size() > body_bytes_max ||
+      (parsed.hasReplaces() && parsed.getReplaces() == "") ||
+      (parsed.hasAuthority() && parsed.getAuthority() == ""))
     return invalid;
   token_request request{parsed.getValidSeconds(),
                         parsed.getAuthority().cStr(),
                         {.secret_hash = {},
                          .replaces = parsed.getReplaces().cStr(),
                          .uses = parsed.getUses(),
-                         .hosts = read_names(parsed.asReader().getHosts())}};
+                         .hosts = read_names(parsed.getHosts())}};
   const auto& token = request.token;
   const auto is_host = [](const std::string& host) {
     return parse_endpoint(host.find(':') == host.npos ? host + ":1" : "[" + host + "]:1");
@@ -89,9 +90,24 @@ http_response list_tokens(const node_context& node) {
           })};
 }
 
-void create_token(const node_context& node, const http_request& request, const http_access& access,
-                  const http_reply& reply) {
-  auto wanted = parse_token_request(request.body);
+/// Returns true if the cluster uses join tokens, and otherwise responds.
+bool require_tokens(const routed_request& call) {
+  const bool uses_tokens = call.node->certificates && call.node->settings;
+  if (!uses_tokens) call.reply.send(http_error(409, token_needs_tls_text));
+  return uses_tokens;
+}
+
+}  // namespace
+
+void list_join_tokens(const routed_request& call) {
+  if (require_tokens(call)) call.reply.send(list_tokens(*call.node));
+}
+
+void create_join_token(const routed_request& call) {
+  if (!require_tokens(call)) return;
+  const auto& node = *call.node;
+  const auto& reply = call.reply;
+  auto wanted = parse_token_request(call);
   if (!wanted) return reply.send(http_error(400, wanted.error().text));
   if (!wanted->authority.empty())
     if (const auto trusted = check_trusted_authority(node, wanted->authority); !trusted)
@@ -100,8 +116,8 @@ void create_token(const node_context& node, const http_request& request, const h
   auto& token = wanted->token;
   token.secret_hash = hash_secret(secret);
   token.expires_at_ms = node.cluster_time_ms() + 1000 * wanted->valid_seconds;
-  token.creator = access.user_name();
-  access.audit(
+  token.creator = call.access.user_name();
+  call.access.audit(
       fmt::format("POST {} id:{},valid_seconds:{},uses:{},replaces:{},hosts:{},authority:{}",
                   tokens_path, token.id(), wanted->valid_seconds, token.uses, token.replaces,
                   fmt::join(token.hosts, "+"), !wanted->authority.empty()),
@@ -128,26 +144,11 @@ void create_token(const node_context& node, const http_request& request, const h
       });
 }
 
-}  // namespace
-
-void handle_token_request(const node_context& node, const http_request& request,
-                          const http_access& access, const http_reply& reply) {
-  if (!access.allows(user_role::operate)) return reply.send(access.refuse("the role operate"));
-  if (!node.certificates || !node.settings)
-    return reply.send(http_error(409, token_needs_tls_text));
-  const auto rest = request.path.substr(tokens_path.size());
-  if (rest.empty() && request.method == "POST") return create_token(node, request, access, reply);
-  if (rest.empty()) {
-    access.audit("GET " + request.path, reply);
-    return reply.send(list_tokens(node));
-  }
-  const auto id = rest.substr(1, rest.find('/', 1) - 1);
-  if (request.method != "POST" || id.empty() || rest != "/" + id + "/revoke")
-    return reply.send(
-        http_error(404, "revoke with POST /api/v1/tokens/ID/revoke or /api/v1/tokens/all/revoke"));
-  if (const auto refusal = access.check_by_default(request, reply)) return reply.send(*refusal);
+void revoke_join_token(const routed_request& call) {
+  if (!require_tokens(call)) return;
+  const auto& id = call.names[0];
   respond_with_command(
-      node, [&id](auto command) { command.setRevokeToken(id == "all" ? "" : id); }, true, reply);
+      call, [&id](auto command) { command.setRevokeToken(id == "all" ? "" : id); }, true);
 }
 
 }  // namespace understudy

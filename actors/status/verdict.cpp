@@ -1,5 +1,6 @@
 #include "actors/status/verdict.hpp"
 
+#include "actors/status/key_option.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/service/import_records.hpp"
 
@@ -349,11 +350,15 @@ void add_entity_findings(const cluster_health& health, bool warnings, std::vecto
                           outbox.getService().cStr(), each.cStr()),
               "to use or erase them, register the type again");
       for (const auto each : outbox.getParkRules()) {
-        const auto name = fmt::format(
-            "{}{}{}{}{}", each.getReceiver().cStr(), each.getType().size() > 0 ? " " : "",
-            each.getType().cStr(), each.getKey().size() > 0 ? " --key " : "", each.getKey().cStr());
-        add("the work for " + name + " is parked",
-            "run `pending unpark " + name + "` once the cause is fixed");
+        const auto name =
+            fmt::format("{}{}{}{}", each.getReceiver().cStr(), each.getType().size() > 0 ? " " : "",
+                        each.getType().cStr(), key_option(each.getKey().cStr()));
+        constexpr std::size_t shown_bytes_max = 256;  // A longer finding would be cut.
+        name.size() <= shown_bytes_max
+            ? add("the work for " + name + " is parked",
+                  "run `pending unpark " + name + "` once the cause is fixed")
+            : add(fmt::format("work for {} is parked", each.getReceiver().cStr()),
+                  "`pending list` shows the rule; run `pending unpark` once the cause is fixed");
       }
     }
 }

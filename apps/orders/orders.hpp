@@ -4,6 +4,8 @@
 
 #include <understudy/steps.hpp>
 
+#include <kj/encoding.h>
+
 #include <cstdio>
 
 #include "apps/orders/orders.capnp.h"
@@ -41,8 +43,9 @@ struct partners : us::effect {
   void on(Refund::Reader in) { print("refund", in.getOrder()); }
   void on(Ship::Reader in) { print("ship", in.getOrder()); }
 
+  /// Escapes the key, which a client has chosen: a line break could forge a line of the node.
   void print(const std::string& action, capnp::Text::Reader order) {
-    std::printf("%s: %s for %s\n", id().c_str(), action.c_str(), order.cStr());
+    std::printf("%s: %s for %s\n", id().c_str(), action.c_str(), kj::encodeCEscape(order).cStr());
     std::fflush(stdout);
   }
 };

@@ -149,4 +149,20 @@ result<cluster_config> config_for_command(const cluster_view& view, const config
       schema);
 }
 
+result<cluster_config> check_nodes_could_start(cluster_view view, const std::string& settings,
+                                               bool uses_tls, const config_schema& schema) {
+  view.settings.text = settings;
+  for (const auto& each : view.nodes) {
+    own_settings own{each.name,
+                     {{"address", each.address}, {"data", "unused"}, {"interface", "unused"}}};
+    if (!each.admin.empty()) own.keys["admin"] = each.admin;
+    if (uses_tls) own.keys["tls"] = "unused";
+    if (const auto config = received_config(view, own, schema); !config)
+      return failure{
+          errc::invalid_config,
+          "node " + each.name + " could not start with this file: " + config.error().text};
+  }
+  return config_for_command(view, schema);
+}
+
 }  // namespace understudy

@@ -41,4 +41,10 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
 /// Like received_config(), for a command that runs no node. The result has one stand-in node.
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema);
 
+/// Checks that each node of `view` could start with `settings`. Some rules depend on a node's
+/// addresses, such as the need for `users`.
+/// @returns the configuration that config_for_command() would give.
+result<cluster_config> check_nodes_could_start(cluster_view view, const std::string& settings,
+                                               bool uses_tls, const config_schema& schema);
+
 }  // namespace understudy

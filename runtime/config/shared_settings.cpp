@@ -47,6 +47,33 @@ void flatten_settings(const toml::table& table, const std::string& path,
   }
 }
 
+/// Returns the schema that allows exactly the tables of `text`.
+config_schema schema_of_tables(const std::string& text) {
+  const auto table = parse_or_empty(text);
+  return {.services = key_names_of(table["service"].as_table()),
+          .frontend_keys = {},
+          .singletons = key_names_of(table["singleton"].as_table()),
+          .tables = key_names_of(&table)};
+}
+
+result<cluster_config> parse_settings_as(const std::string& text, const config_schema& schema) {
+  static const std::string file = "the settings";
+  try {
+    auto table = toml::parse(text);
+    if (table.contains("node"))
+      return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
+    table.insert("node", toml::array{toml::table{{"name", "stand-in"},
+                                                 {"address", "127.0.0.1:1"},
+                                                 {"data", "unused"},
+                                                 {"interface", "unused"}}});
+    return read_received_file({table, "", file}, file, schema, {});
+  } catch (const toml::parse_error&) {
+    return failure{errc::invalid_config, "the settings are not valid TOML"};
+  } catch (const config_error& error) {
+    return failure{errc::invalid_config, error.what()};
+  }
+}
+
 }  // namespace
 
 std::string shared_settings_of(const toml_reader& root) {
@@ -58,25 +85,20 @@ std::string shared_settings_of(const toml_reader& root) {
 }
 
 result<cluster_config> parse_shared_settings(const std::string& text) {
-  static const std::string file = "the settings";
-  try {
-    auto table = toml::parse(text);
-    if (table.contains("node"))
-      return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
-    const config_schema schema{.services = key_names_of(table["service"].as_table()),
-                               .frontend_keys = {},
-                               .singletons = key_names_of(table["singleton"].as_table()),
-                               .tables = key_names_of(&table)};
-    table.insert("node", toml::array{toml::table{{"name", "stand-in"},
-                                                 {"address", "127.0.0.1:1"},
-                                                 {"data", "unused"},
-                                                 {"interface", "unused"}}});
-    return read_received_file({table, "", file}, file, schema, {});
-  } catch (const toml::parse_error&) {
-    return failure{errc::invalid_config, "the settings are not valid TOML"};
-  } catch (const config_error& error) {
-    return failure{errc::invalid_config, error.what()};
-  }
+  return parse_settings_as(text, schema_of_tables(text));
+}
+
+status check_added_tables(const std::string& previous, const std::string& next,
+                          const config_schema& schema) {
+  const auto before = schema_of_tables(previous);
+  auto allowed = schema_of_tables(next);
+  for (const auto names :
+       {&config_schema::services, &config_schema::singletons, &config_schema::tables})
+    std::erase_if(allowed.*names, [&](const std::string& name) {
+      return std::ranges::count(before.*names, name) + std::ranges::count(schema.*names, name) == 0;
+    });
+  const auto parsed = parse_settings_as(next, allowed);
+  return parsed ? status{done{}} : parsed.error();
 }
 
 bool settings_difference::is_live() const {

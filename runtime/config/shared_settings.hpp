@@ -53,4 +53,9 @@ bool has_same_layout(const service_config& x, const service_config& y);
 /// data. Returns the parsed settings, or one sentence for the operator.
 result<cluster_config> check_settings_change(const std::string& previous, const std::string& next);
 
+/// Checks that each table of `next` is in `schema` or in `previous`. A node ignores the tables of
+/// other versions of its program, and would therefore also ignore a misspelled table.
+status check_added_tables(const std::string& previous, const std::string& next,
+                          const config_schema& schema);
+
 }  // namespace understudy

@@ -76,17 +76,10 @@ class operator_step {
       case OperatorRequest::UNPARK:
         view_.use_reserve();
         return reply_.setHasExisted(remove_park_rule(records_, request.getUnpark()));
-      case OperatorRequest::START_BROADCAST: {
-        const auto started = request.getStartBroadcast();
-        return start_broadcast(records_, started.getId().cStr(), started.getEntity().cStr(),
-                               started.getType(), text_of(started.getBody()),
-                               started.getRatePerSecond());
-      }
-      case OperatorRequest::CANCEL_BROADCAST: {
-        const auto name = broadcast_job_name(request.getCancelBroadcast().cStr());
-        reply_.setHasExisted(records_.get(section::job, name).has_value());
-        return records_.erase(section::job, name);
-      }
+      case OperatorRequest::SEND: return send_for_operator(records_, request.getSend());
+      case OperatorRequest::CANCEL_BROADCAST:
+        view_.use_reserve();
+        return reply_.setHasExisted(end_broadcast(records_, request.getCancelBroadcast().cStr()));
     }
     throw rejected{"this node does not know the operator's request; finish the upgrade"};
   }

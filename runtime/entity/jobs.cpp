@@ -27,6 +27,10 @@ std::string table_job_prefix(std::uint64_t table) {
   return "table/" + sortable_hex(table) + '/';
 }
 
+std::string cancelled_job_name(std::string_view id) {
+  return "cancelled/" + std::string{id};
+}
+
 void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
              const outbox::message_filler& fill = {}) {
   records.put(section::job, name, serialize<StoredMessage>([&](auto job) {
@@ -170,10 +174,11 @@ class job_step {
     const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
     const auto count = std::clamp(job_.getRatePerSecond() / 10, 1.0,
                                   static_cast<double>(std::min(fitting, job_step_items_max)));
-    const auto prefix = kind_prefix(receiver().name);
+    const auto kind = kind_prefix(receiver().name);
+    const auto prefix = kind + std::string{text_of(stored_.getReceiver().getKey())};
     const auto page = scan_keys(records_.records(), prefix, {job_.getSlot(), cursor()},
                                 static_cast<std::size_t>(count));
-    for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(prefix.size()));
+    for (const auto& key : page.keys) send(partition, std::string_view{key}.substr(kind.size()));
     job_.setIsFinished(!page.next);
     if (!page.next) return continue_after(finished_broadcast_kept_ms);
     job_.setSlot(page.next->slot);
@@ -227,24 +232,52 @@ void start_sweep(outbox& records, std::uint64_t table) {
   queue_table_job(records, table, Job::Kind::SWEEP_TABLE);
 }
 
-void start_broadcast(outbox& records, std::string_view id, std::string_view entity,
-                     std::uint64_t type, std::string_view body, double rate_per_second) {
-  if (!(rate_per_second > 0)) throw rejected{"the rate of a broadcast must be positive"};
-  const auto name = broadcast_job_name(id);
+void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader order) {
+  const auto rate = order.getRatePerSecond();
+  if (!(rate > 0)) throw rejected{"the rate of a broadcast must be positive"};
+  const std::string id = order.getId();
+  const auto key = text_of(order.isKey() ? order.getKey() : order.getPrefix());
+  const auto name = order.isKey() ? "send/" + id + '/' + std::string{key} : broadcast_job_name(id);
+  if (records.get(section::job, cancelled_job_name(id)))
+    throw rejected{"the broadcast " + id + " was cancelled; choose a new id to send it again"};
   if (const stored_message started{records.get(section::job, name)}; started.exists()) {
-    if (started->getReceiver().getName().cStr() == entity && started->getType() == type &&
-        text_of(started->getBody()) == body)
+    if (started->getReceiver().getName() == order.getEntity() &&
+        text_of(started->getReceiver().getKey()) == key && started->getType() == order.getType() &&
+        text_of(started->getBody()) == text_of(order.getBody()) &&
+        started->getJob().getRatePerSecond() == rate)
       return;
-    throw rejected{"the broadcast " + std::string{id} + " has another message; choose a new id"};
+    throw rejected{"the id " + id +
+                   " has another message, another rate or other receivers; choose a new id"};
   }
   const auto& service = records.environment().service_name();
-  put_job(records, name, Job::Kind::BROADCAST, records.records().now_ms(), [&](auto job) {
-    set_address(job.initSender(), {service, "broadcast"}, id);
-    set_address(job.initReceiver(), {service, entity}, "");
-    job.setType(type);
-    job.setBody(data_of(body));
-    job.getJob().setRatePerSecond(rate_per_second);
-  });
+  const auto write_message = [&](StoredMessage::Builder out) {
+    set_address(out.initSender(), {service, "broadcast"}, id);
+    set_address(out.initReceiver(), {service, order.getEntity().cStr()}, key);
+    out.setType(order.getType());
+    out.setBody(order.getBody());
+  };
+  const auto partition = records.records().partition();
+  if (order.isKey()) records.send(service, partition.index, write_message);
+  // The partitions take turns, or 1,000 of them would send 1,000 messages at once at any rate.
+  const auto turn_ms = std::min(1000.0 * partition.index / partition.count / rate, 1e12);
+  const auto delay_ms =
+      order.isKey() ? finished_broadcast_kept_ms : static_cast<std::int64_t>(turn_ms);
+  put_job(records, name, Job::Kind::BROADCAST, records.records().now_ms() + delay_ms,
+          [&](auto job) {
+            write_message(job);
+            job.getJob().setRatePerSecond(rate);
+            job.getJob().setIsFinished(order.isKey());
+          });
+}
+
+bool end_broadcast(outbox& records, std::string_view id) {
+  if (!records.get(section::job, broadcast_job_name(id)))
+    return records.get(section::job, cancelled_job_name(id)).has_value();
+  records.erase(section::job, broadcast_job_name(id));
+  put_job(records, cancelled_job_name(id), Job::Kind::BROADCAST,
+          records.records().now_ms() + finished_broadcast_kept_ms,
+          [](auto job) { job.getJob().setIsFinished(true); });
+  return true;
 }
 
 void start_parking_effects(outbox& records) {

@@ -8,7 +8,9 @@
 /// | name               | job                                                     |
 /// |--------------------|---------------------------------------------------------|
 /// | table/TABLE/SERIAL | a fan-out over a table, or the sweep of a cleared table |
-/// | broadcast/ID       | a message to every entity of a type                     |
+/// | broadcast/ID       | a message to every entity of a type with a prefix       |
+/// | cancelled/ID       | the memory of a cancelled broadcast                     |
+/// | send/ID/KEY        | the memory of an operator's message to one entity       |
 /// | effect/NAME        | the deadline of an effect                               |
 /// | park               | applies the park rules to the pending effects           |
 ///
@@ -16,6 +18,8 @@
 /// each follower in order, and a sweep waits for the fan-outs that still need the rows.
 
 #include "runtime/entity/outbox.hpp"
+
+#include "messages/inspection.capnp.h"
 
 namespace understudy::entities {
 
@@ -28,10 +32,12 @@ void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_f
 void check_room_for_fan_out(const outbox& records, std::uint64_t table, std::size_t body_bytes);
 /// Queues the deletion of all rows of `table`.
 void start_sweep(outbox& records, std::uint64_t table);
-/// Starts to send the serialized message `body` to each entity of the type `entity`. Does nothing
-/// if the broadcast `id` exists.
-void start_broadcast(outbox& records, std::string_view id, std::string_view entity,
-                     std::uint64_t type, std::string_view body, double rate_per_second);
+/// Starts a broadcast, or sends one message. Does nothing if the same order has arrived within a
+/// day, and throws `rejected` if its id belongs to another order.
+void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader order);
+/// Cancels a broadcast, and remembers its id for a day, so that a retry does not start it again.
+/// Returns false if the id is unknown.
+bool end_broadcast(outbox& records, std::string_view id);
 void start_parking_effects(outbox& records);
 void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms);
 

@@ -183,8 +183,6 @@ status user_table::add(user entry) {
                        "the user " + name + " has the same secret; give each user a new secret"};
   const auto name = entry.name;
   users_.emplace(name, std::move(entry));
-  if (const auto others = revoked_until_ms_.find(other_names); others != revoked_until_ms_.end())
-    revoked_until_ms_.try_emplace(name, others->second);
   return done{};
 }
 
@@ -245,6 +243,33 @@ const user* user_table::find(const login& client) const {
   const bool is_revoked = client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end() &&
                           client.certificate_issued_ms <= revoked->second;
   return is_valid && !is_revoked ? &found->second : nullptr;
+}
+
+result<std::string> revise_users(const std::string& previous, const std::string& wanted,
+                                 std::int64_t time_ms, bool is_forced) {
+  auto before = user_table::parse(previous, "the users");
+  auto after = user_table::parse(wanted, "the users");
+  if (!after) return after.error();
+  if (!before) return after->to_toml();  // A newer version has written the previous text.
+  // An operator without a secret may have a certificate, but the cluster cannot know that.
+  const auto has_secret = [](const user_table& table) {
+    return std::ranges::any_of(table.users(), [](const auto& each) {
+      return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
+    });
+  };
+  if (!is_forced && ((before->has_operator() && !after->has_operator()) ||
+                     (has_secret(*before) && !has_secret(*after))))
+    return failure{errc::invalid_input, last_operator_text};
+  const auto& revoked = before->revocations();
+  for (const auto& [name, until_ms] : revoked)
+    // A forced change may correct a time that a wrong clock has put into the future.
+    after->revoke_certificates(name, is_forced ? std::min(until_ms, time_ms) : until_ms);
+  for (const auto& [name, entry] : before->users())
+    if (!after->users().contains(name)) after->revoke_certificates(name, time_ms);
+  if (const auto others = revoked.find(other_names); others != revoked.end())
+    for (const auto& [name, entry] : after->users())
+      if (!before->users().contains(name)) after->revoke_certificates(name, others->second);
+  return after->to_toml();
 }
 
 std::string generate_secret() {

@@ -103,6 +103,10 @@ class user_table {
   /// Invalidates the certificates that were issued for `name` up to `time_ms`, in milliseconds
   /// since the Unix epoch. They stay invalid if a user of that name is added later.
   void revoke_certificates(const std::string& name, std::int64_t time_ms);
+  /// Returns the times of revoke_certificates() by name.
+  const std::map<std::string, std::int64_t, std::less<>>& revocations() const {
+    return revoked_until_ms_;
+  }
 
   /// Returns the login of the user who has `secret`, or nullopt. A non-empty `name` must be the
   /// name of that user. Hashes are compared in constant time.
@@ -122,6 +126,18 @@ class user_table {
   std::map<std::string, std::int64_t, std::less<>> revoked_until_ms_;
   bool is_pending_ = false;
 };
+
+/// Applies the rules for every change of the users, and returns the text that replaces `previous`.
+/// That text is `wanted` with all earlier revocations, and with the certificates of the removed
+/// users revoked up to `time_ms`. Unless `is_forced`, fails with last_operator_text if the change
+/// takes the last operator away.
+result<std::string> revise_users(const std::string& previous, const std::string& wanted,
+                                 std::int64_t time_ms, bool is_forced);
+/// The reason why revise_users() refuses a change.
+inline constexpr const char* last_operator_text =
+    "the change would take away the last user with the role operate; add another operator first, "
+    "or "
+    "pass --force (?force=true)";
 
 /// The reason why a node refuses logins while user_table::is_pending().
 inline constexpr std::string_view users_pending_text =

@@ -7,10 +7,18 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <cctype>
 
 namespace understudy {
 
 namespace {
+
+bool is_plain_host(std::string host, const std::string& cluster) {
+  for (auto& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (host.starts_with("*.")) host.erase(0, 2);
+  return !host.ends_with(".node." + cluster) && !host.ends_with(".user." + cluster) &&
+         parse_endpoint(host.find(':') == host.npos ? host + ":1" : "[" + host + "]:1");
+}
 
 result<certificate_request> certificate_request_for(const cluster_config& config,
                                                     const certs_options& options) {
@@ -19,6 +27,11 @@ result<certificate_request> certificate_request_for(const cluster_config& config
   const auto* node = config.find_node(name);
   if (options.action == "node") {
     if (node == nullptr) return failure{errc::invalid_input, unknown_node_message(config, name)};
+    for (const auto& host : options.hosts)
+      if (!is_plain_host(host, config.name))
+        return failure{errc::invalid_input, "--host: " + host +
+                                                " must be a DNS name or an IP address without a "
+                                                "port, and not the identity of a node or user"};
     return certificate_request{certificate_kind::node,
                                node_certificate_names(config, *node, options.hosts), validity};
   }
@@ -39,15 +52,7 @@ result<certificate_request> certificate_request_for(const cluster_config& config
 
 int run_certs_command(const certs_options& options,
                       const std::function<result<cluster_config>()>& load_cluster) {
-  const bool is_init = options.action == "init";
-  if (is_init != options.name.empty())
-    return usage_error(is_init ? "certs init takes no name; name the directory with --dir"
-                               : "the name is missing; run certs " + options.action + " NAME");
-  if (options.action != "node" && !options.hosts.empty())
-    return usage_error("--host applies only to certs node; remove the option");
-  if (!is_init && !options.permitted.empty())
-    return usage_error("--permit applies only to certs init; remove the option");
-  if (is_init) {
+  if (options.action == "init") {
     auto permitted = options.permitted;
     if (!permitted.empty()) {
       const auto cluster = load_cluster();

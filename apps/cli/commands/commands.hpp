@@ -52,14 +52,13 @@ struct dead_letters_options {
 
 /// The options of `entities` and `pending`.
 struct entities_options {
-  std::string action = "list";
-  std::vector<std::string> words;  ///< [SERVICE] RECEIVER, and the further arguments.
-  std::string prefix;
-  std::string stuck;  ///< A time such as "5m", or empty.
-  std::string key;
-  std::string id;  ///< Of a broadcast. Empty selects a random id.
+  std::string action = {};
+  std::vector<std::string> words = {};  ///< [SERVICE] RECEIVER, and the further arguments.
+  std::string prefix = {};
+  std::string stuck = {};  ///< A time such as "5m", or empty.
+  std::string key = {};
+  std::string id = {};  ///< Of a broadcast. Empty selects a random id.
   std::uint32_t rate = 1000;
-  bool all = false;
   bool discard = false;
   bool json = false;
 };

@@ -7,6 +7,7 @@
 #include "apps/cli/output.hpp"
 #include "runtime/ports/log_sink.hpp"
 
+#include <chrono>
 #include <cstdio>
 #include <functional>
 #include <optional>
@@ -87,6 +88,12 @@ struct cluster_config;
 /// cluster's name is needed. Returns the exit code.
 int run_certs_command(const certs_options& options,
                       const std::function<result<cluster_config>()>& load_cluster);
+
+/// Returns the wall-clock time of the command's machine, for a change that no cluster takes part
+/// in.
+inline std::int64_t command_time_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
+}
 
 /// The place where a command reads and replaces the settings or the users.
 struct text_store {

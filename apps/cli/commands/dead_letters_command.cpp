@@ -3,6 +3,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"
 
 #include <fmt/format.h>
@@ -45,7 +46,7 @@ class dead_letter_client {
   int apply(const std::string& action, const std::string& id) const {
     const auto response = send("POST", "/" + id + "/" + action);
     if (!response) return report_failure(id + ": " + response.error().text);
-    if ((*response).status != 200) return report_failure(id + ": " + (*response).body);
+    if ((*response).status != 200) return report_failure(id + ": " + explanation_in(*response));
     print_line("{}: {}ed", id, action);
     return exit_ok;
   }
@@ -140,20 +141,18 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
     return usage_error(options.service.empty() ? application.name + " has no entities"
                                                : "there is no service " + options.service);
   const bool is_list = options.action == "list";
-  if (!is_list && options.ids.empty() == !options.all)
-    return usage_error("name the dead letters: " + options.action + " ID..., or " + options.action +
-                       " --all");
-  if (!is_list && !options.cursor.empty()) return usage_error("--cursor applies only to list");
   if ((!options.ids.empty() || !options.cursor.empty()) && names.size() > 1)
     return usage_error("name the service with --service");
+  for (const auto& id : options.ids)
+    if (!entities::partition_of_dead_letter(id))
+      return usage_error(id + " is not the id of a dead letter; `dead-letters list` shows the ids");
   int code = exit_ok;
   for (const auto& name : names) {
     const dead_letter_client client{config, name};
     if (is_list || options.all)
       code = std::max(code, is_list ? client.list(options.cursor, options.json)
                                     : client.apply_to_all(options.action));
-    if (!is_list)
-      for (const auto& id : options.ids) code = std::max(code, client.apply(options.action, id));
+    for (const auto& id : options.ids) code = std::max(code, client.apply(options.action, id));
   }
   return code;
 }

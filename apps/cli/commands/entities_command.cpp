@@ -1,5 +1,6 @@
 // The subcommands `entities` and `pending`, which are clients of actors/http/operator_api.hpp.
 
+#include "actors/status/key_option.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
@@ -105,8 +106,7 @@ void print_summary(const json& summary) {
   for (const auto& rule : summary["rules"])
     print_line("parked: {} {}{}{}{}", field(rule, "receiver"),
                field(rule, "type").empty() ? "(all types)" : field(rule, "type"),
-               field(rule, "key").empty() ? "" : " --key " + field(rule, "key"),
-               rule["discards"] == true ? " --discard" : "",
+               key_option(field(rule, "key")), rule["discards"] == true ? " --discard" : "",
                rule["partial"] == true ? " (only in some partitions; repeat park or unpark)" : "");
   for (const auto& each : summary["broadcasts"])
     print_line("broadcast {}: {} to {}, {} sent, finished in {} of {} partitions",
@@ -125,16 +125,15 @@ class entities_client {
 
   void run_entities() {
     if (options_.action == "cancel") {
-      expect_words(1, 1, "entities cancel ID");
-      if (send("POST", "broadcasts/" + words_[0] + "/cancel")["existed"] == false)
-        throw command_failure{"there is no broadcast " + words_[0]};
+      if (send("POST", "broadcasts/" + options_.id + "/cancel")["existed"] == false)
+        throw command_failure{"there is no broadcast " + options_.id};
       return print_line("cancelled; the messages that were sent are still delivered");
     }
     const auto path = take_receiver(options_.action == "list"      ? 0
                                     : options_.action == "inspect" ? 1
                                                                    : 2);
     if (options_.action == "list") return list_keys(path);
-    if (options_.action == "send") return broadcast(path);
+    if (options_.action == "send") return send_message(path);
     expect_words(1, 1, "entities inspect ENTITY KEY");
     const auto report = send("GET", "entities/" + path, {{"key", words_[0]}});
     options_.json ? print_json(report) : print_entity(report);
@@ -142,8 +141,6 @@ class entities_client {
 
   void run_pending() {
     if (options_.action == "list" && words_.empty()) {
-      if (!options_.key.empty())
-        throw command_failure{"--key needs a receiver: pending list RECEIVER --key KEY"};
       const auto summary = send("GET", "pending");
       return options_.json ? print_json(summary) : print_summary(summary);
     }
@@ -154,13 +151,14 @@ class entities_client {
     if (options_.discard) query.emplace("discard", "true");
     if (send("POST", path + "/" + options_.action, query).value("existed", true) == false)
       throw command_failure{"there is no such rule; `pending list` shows the rules"};
+    if (options_.action == "unpark")
+      return print_line(
+          "unparked: new work runs again; `dead-letters` lists any parked work that can be "
+          "replayed");
     print_line(
-        "{}",
-        options_.action == "park"
-            ? "parked until `pending unpark`: matching work ends now, or a timer when it is due; a "
-              "waiting sender gets an answer, and other work becomes a dead letter unless discarded"
-            : "unparked: new work runs again; `dead-letters` lists any parked work that can be "
-              "replayed");
+        "parked until `pending unpark`: matching work ends now, or a timer when it is due; a "
+        "waiting sender gets an answer, and other work {}",
+        options_.discard ? "IS DISCARDED" : "becomes a dead letter");
   }
 
  private:
@@ -168,6 +166,7 @@ class entities_client {
   /// a leader by itself, so a request that has used up the request timeout is not repeated.
   json send(const char* method, const std::string& path, query_parameters query = {},
             std::string body = {}) const {
+    std::erase_if(query, [](const auto& each) { return each.second.empty(); });  // Absent options.
     const http_request request{method, "/api/v1/" + path, std::move(body), std::move(query)};
     const auto deadline = std::chrono::steady_clock::now() + config_.timing.request_timeout;
     for (int attempt = 1;; ++attempt) {
@@ -263,44 +262,81 @@ class entities_client {
     if (all["has_more"] == true) print_line("more work may follow; select it by TYPE or --key");
   }
 
-  void broadcast(const std::string& path) const {
-    expect_words(1, 2, "entities send ENTITY MESSAGE [JSON] --all");
-    if (!options_.all)
-      throw command_failure{"pass --all to send to every entity, or use `call` for one entity"};
+  void send_message(const std::string& path) const {
+    expect_words(1, 2, "entities send ENTITY MESSAGE [JSON] --key KEY | --prefix P | --all");
     const auto id =
         options_.id.empty() ? fmt::format("{:08x}", std::random_device{}()) : options_.id;
-    print_line(
-        "broadcast {0}: repeat this command with --id {0} to follow it, or run `entities cancel "
-        "{0}`",
-        id);
-    send("POST", "entities/" + path + "/" + words_[0],
-         {{"id", id}, {"rate", std::to_string(options_.rate)}}, words_.size() > 1 ? words_[1] : "");
-    std::optional<std::chrono::steady_clock::time_point> finished_at;
-    for (unsigned round = 1;;
-         ++round, std::this_thread::sleep_for(std::chrono::milliseconds{250})) {
+    const bool is_broadcast = options_.key.empty();
+    query_parameters query{{"id", id}, {"key", options_.key}, {"prefix", options_.prefix}};
+    if (is_broadcast) query.emplace("rate", std::to_string(options_.rate));
+    is_broadcast ? print_line(
+                       "broadcast {0}: repeat this command with --id {0} to follow it, or run "
+                       "`entities cancel {0}`",
+                       id)
+                 : print_line("message {0}: if this command fails, repeat it with --id {0}", id);
+    std::fflush(stdout);
+    send("POST", "entities/" + path + "/" + words_[0], query, words_.size() > 1 ? words_[1] : "");
+    const auto count = is_broadcast ? await_broadcast(id) : "1";
+    await_delivery(path.substr(path.find('/') + 1), words_[0]);
+    if (is_discarded(path.substr(path.find('/') + 1), words_[0]))
+      throw command_failure{count +
+                                " sent, but a rule of `pending park --discard` drops such "
+                                "messages; see `pending list`",
+                            exit_failed};
+    print_line("delivered to {} {}; `dead-letters` lists the messages that have failed", count,
+               count == "1" ? "entity" : "entities");
+  }
+
+  /// Returns true if a rule discards the message `type` for any of the selected entities.
+  bool is_discarded(const std::string& entity, const std::string& type) const {
+    const auto rules = send("GET", "pending")["rules"];
+    return std::any_of(rules.begin(), rules.end(), [&](const json& rule) {
+      const auto key = field(rule, "key");
+      return rule["discards"] == true && rule["receiver"] == entity &&
+             (field(rule, "type").empty() || rule["type"] == type) &&
+             (key.empty() ||
+              (options_.key.empty() ? key.starts_with(options_.prefix) : key == options_.key));
+    });
+  }
+
+  /// Calls `is_done` with each complete summary of the pending work, until it returns true.
+  void poll_summary(const std::function<bool(const json&)>& is_done) const {
+    for (;; std::this_thread::sleep_for(std::chrono::milliseconds{250})) {
       std::fflush(stdout);
-      const auto summary = send("GET", "pending");
-      if (summary.contains("incomplete")) continue;
+      if (const auto summary = send("GET", "pending");
+          !summary.contains("incomplete") && is_done(summary))
+        return;
+    }
+  }
+
+  /// Waits until the broadcast has sent all its messages, and returns their number.
+  std::string await_broadcast(const std::string& id) const {
+    std::string sent;
+    unsigned round = 0;
+    poll_summary([&](const json& summary) {
       const auto& all = summary["broadcasts"];
       const auto own =
           std::find_if(all.begin(), all.end(), [&](const json& each) { return each["id"] == id; });
       if (own == all.end() || (*own)["started"] != (*own)["partitions"])
         throw command_failure{"the broadcast was cancelled", exit_failed};
-      const auto now = std::chrono::steady_clock::now();
-      if (!finished_at && (*own)["finished"] == (*own)["partitions"]) finished_at = now;
-      // The messages are handled once no pending message of their type is as old as they are.
-      const auto is_delivering = [&](const json& each) {
-        return each["kind"] == "message" && each["receiver"] == (*own)["entity"] &&
-               each["type"] == (*own)["type"] &&
-               std::chrono::milliseconds{each["oldest_ms"].get<std::int64_t>()} >=
-                   now - *finished_at;
-      };
-      if (finished_at &&
-          std::none_of(summary["types"].begin(), summary["types"].end(), is_delivering))
-        return print_line("delivered to {} entities; `dead-letters` lists those that have failed",
-                          field(*own, "sent"));
-      if (round % 8 == 0) print_line("{} sent", field(*own, "sent"));
-    }
+      sent = field(*own, "sent");
+      if (++round % 8 == 0) print_line("{} sent", sent);
+      return (*own)["finished"] == (*own)["partitions"];
+    });
+    return sent;
+  }
+
+  /// Waits until no pending message of `type` is older than this call.
+  void await_delivery(const std::string& entity, const std::string& type) const {
+    const auto start = std::chrono::steady_clock::now();
+    auto asked_at = start;  // At most the time of the summary.
+    poll_summary([&](const json& summary) {
+      const auto age = std::exchange(asked_at, std::chrono::steady_clock::now()) - start;
+      return std::none_of(summary["types"].begin(), summary["types"].end(), [&](const json& each) {
+        return each["kind"] == "message" && each["receiver"] == entity && each["type"] == type &&
+               std::chrono::milliseconds{each["oldest_ms"].get<std::int64_t>()} >= age;
+      });
+    });
   }
 
   const app& application_;

@@ -242,8 +242,8 @@ status print_new_token(const cluster_config& cluster, const token_options& optio
   if (!authority) return authority.error();
   const auto body = make_json<message::TokenRequest>([&](auto out) {
     out.setValidSeconds(options.valid_seconds);
-    out.setReplaces(options.replaces);
-    out.setAuthority(*authority);
+    if (!options.replaces.empty()) out.setReplaces(options.replaces);
+    if (!options.authority.empty()) out.setAuthority(*authority);
     out.setUses(options.uses);
     write_names(options.hosts, out.initHosts(static_cast<unsigned>(options.hosts.size())));
   });

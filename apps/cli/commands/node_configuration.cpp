@@ -1,5 +1,6 @@
 #include "apps/cli/commands/node_configuration.hpp"
 
+#include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
@@ -101,6 +102,18 @@ config_schema config_language_of(const app& application) {
   language.tables = application.config_tables;
   language.read_tables = application.read_config;
   return language;
+}
+
+status check_program_settings(const app& application, const cluster_view& view,
+                              const std::string& settings, bool uses_tls) try {
+  auto language = config_language_of(application);
+  language.read_tables = nullptr;
+  const auto config = check_nodes_could_start(view, settings, uses_tls, language);
+  if (!config) return config.error();
+  validate_entities(application, *config);
+  return done{};
+} catch (const std::exception& e) {
+  return failure{errc::invalid_config, e.what()};
 }
 
 config_schema node_language_of(const app& application, const run_options& options) {

@@ -19,6 +19,11 @@ config_schema config_language_of(const app& application);
 /// Returns the language for the start of a node, which also refuses incompatible stored types.
 config_schema node_language_of(const app& application, const run_options& options);
 
+/// Checks that `application` could start on each node of `view` with `settings`. Does not call
+/// app::read_config, which may change the state of the running program.
+status check_program_settings(const app& application, const cluster_view& view,
+                              const std::string& settings, bool uses_tls);
+
 /// Returns the configuration for the `local` nodes of `file`. With `asks_peers`, a single local
 /// node first asks the other nodes for the newest view, for about 3 s at most.
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,

@@ -1,3 +1,4 @@
+#include "actors/cluster/node_rules.hpp"
 #include "actors/http/dashboard_api.hpp"
 #include "actors/http/nodes_api.hpp"
 #include "actors/status/cluster_health.hpp"
@@ -232,7 +233,11 @@ int change_membership(const cluster_config& config, const nodes_options& options
     return report_failure(no_node_responds(response.error()).text);
   if (!response)
     return report_failure(response.error().text + "; repeat the command, which is safe");
-  if (response->status != 200) return report_failure(explanation_in(*response));
+  if (response->status != 200) {
+    const auto text = explanation_in(*response);
+    return report_failure(text,
+                          text.starts_with(metadata::unknown_node_text) ? exit_usage : exit_failed);
+  }
   capnp::MallocMessageBuilder arena;
   auto reply = arena.initRoot<message::NodeCommandReply>();
   if (const auto parsed = from_json(response->body, reply, unknown_fields::skip); !parsed)
@@ -282,22 +287,8 @@ int control_moves(const cluster_config& config, const std::string& action) {
 
 int run_nodes_command(const cluster_config& config, const cluster_view& view,
                       const nodes_options& options) {
-  if (options.action == "list")
-    return options.name.empty() ? list_nodes(config, options.json)
-                                : usage_error("nodes list takes no name; omit " + options.name);
-  if (options.action == "pause" || options.action == "resume" || options.action == "cancel")
-    return options.name.empty() ? control_moves(config, options.action)
-                                : usage_error("nodes " + options.action +
-                                              " acts on all moves; omit " + options.name);
-  if (options.name.empty()) return usage_error("name the node: nodes " + options.action + " NAME");
-  if (options.json) return usage_error("--json is valid only with nodes list; omit the option");
-  const bool was_removed = std::ranges::count(view.removed_nodes, options.name) > 0;
-  if (!view.nodes.empty() && view.find(node_id_of(options.name)) == nullptr && !was_removed) {
-    std::vector<std::string> names;
-    for (const auto& each : view.nodes) names.push_back(each.name);
-    return usage_error("the cluster has no node " + options.name + "; choose " +
-                       join_names(names, "or"));
-  }
+  if (options.action == "list") return list_nodes(config, options.json);
+  if (options.name.empty()) return control_moves(config, options.action);
   const int code = change_membership(config, options);
   // The view does not record the former members of the metadata group.
   if (code == exit_ok && !view.authority_id.empty() &&

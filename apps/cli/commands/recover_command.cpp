@@ -4,6 +4,7 @@
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/message.h>
@@ -14,6 +15,8 @@
 #include <iostream>
 #include <thread>
 #include <unistd.h>
+
+#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -92,6 +95,11 @@ void print_recovery_plan(const cluster_config& config, const metadata::recovery_
   for (const auto& each : plan.description) print_line("{}", each);
   if (!plan.postponed.empty()) print_line("{}", describe_postponed(plan));
   print_line("Any other partition has a majority, and is not changed.");
+  if (plan.order.includes_metadata_group())
+    print_line(
+        "A removed user or a revoked key may become valid again. Afterwards, check `users list` "
+        "and "
+        "`nodes token --list`, and repeat all recent removals and revocations.");
   if (has_entities)
     print_line(
         "The partitions may have lost different periods of time. A message between entities may "
@@ -99,21 +107,28 @@ void print_recovery_plan(const cluster_config& config, const metadata::recovery_
   std::fflush(stdout);
 }
 
-status send_order(const cluster_config& config, const metadata::recovery_order& order) {
+/// Asks a survivor to carry out `plan`. The survivor makes its own plan, which differs while the
+/// reports of other nodes are late or a link is cut, so a refusal is retried on the next survivor.
+status send_plan(const cluster_config& config, const metadata::recovery_plan& plan) {
+  const auto& lost = plan.order.lost;
   auto nodes = admin_nodes(config);
-  std::erase_if(nodes, [&](const node_config* each) {
-    return std::ranges::count(order.lost, each->name) > 0;
-  });
-  const auto body = make_json<message::ClusterCommand::Recovery>(
-      [&](auto out) { metadata::write_order(order, out); });
-  const auto response =
-      call_first_reachable(config, nodes, {"POST", std::string{nodes_path} + "/recover", body},
-                           2 * call_timeout(config));
-  if (!response)
-    return failure{response.error().code,
-                   response.error().text + "; repeat the command, which is safe"};
-  return (*response).status == 200 ? status{done{}}
-                                   : failure{errc::invalid_input, explanation_in(*response)};
+  std::erase_if(nodes,
+                [&](const node_config* each) { return std::ranges::count(lost, each->name) > 0; });
+  const http_request request{"POST", std::string{nodes_path} + "/recover",
+                             make_json<message::RecoveryRequest>([&](auto out) {
+                               write_names(lost, out.initLost(static_cast<unsigned>(lost.size())));
+                               out.setPlan(plan.id());
+                             })};
+  for (unsigned i = 1;; ++i, std::this_thread::sleep_for(survey_interval)) {
+    const auto response = call_first_reachable(config, nodes, request, 2 * call_timeout(config));
+    if (!response)
+      return failure{response.error().code,
+                     response.error().text + "; repeat the command, which is safe"};
+    if ((*response).status == 200) return done{};
+    if ((*response).status != 409 || i == loading_surveys_max)
+      return failure{errc::invalid_input, explanation_in(*response)};
+    std::ranges::rotate(nodes, nodes.begin() + 1);
+  }
 }
 
 bool await_recovery(const cluster_config& config, const config_schema& schema) {
@@ -124,27 +139,17 @@ bool await_recovery(const cluster_config& config, const config_schema& schema) {
 
 /// Asks the operator, and starts the recovery unless `plan` is empty.
 status start_recovery(const app& application, const cluster_config& config,
-                      const config_schema& schema, const recover_options& options,
-                      const metadata::recovery_plan& plan) {
+                      const recover_options& options, const metadata::recovery_plan& plan) {
   const auto& order = plan.order;
   if (order.groups.empty() && (order.lost.empty() || !plan.postponed.empty())) return done{};
-  if (order.groups.empty())
-    return failure{
-        errc::invalid_input,
-        "nothing was changed: no group lacks a majority; run `nodes remove` for each lost node"};
+  if (order.groups.empty()) return failure{errc::invalid_input, metadata::no_recovery_text};
   print_recovery_plan(config, plan,
                       std::ranges::any_of(application.services, [](const service& each) {
                         return !each.receivers().empty();
                       }));
-  if (options.yes) return send_order(config, order);
-  if (const auto confirmed = confirm_recovery(); !confirmed) return confirmed;
-  const auto current = make_recovery_plan(config, schema, options.lost);
-  if (!current) return current.error();
-  if ((*current).order.groups != order.groups || (*current).order.lost != order.lost)
-    return failure{
-        errc::invalid_input,
-        "nothing was changed: the cluster has changed since the plan; repeat the command"};
-  return send_order(config, (*current).order);
+  if (!options.yes)
+    if (const auto confirmed = confirm_recovery(); !confirmed) return confirmed;
+  return send_plan(config, plan);
 }
 
 }  // namespace
@@ -153,7 +158,7 @@ int run_recover_command(const app& application, const cluster_config& config,
                         const config_schema& schema, const recover_options& options) {
   const auto plan = make_recovery_plan(config, schema, options.lost);
   if (!plan) return report_failure(plan.error().text);
-  if (const auto started = start_recovery(application, config, schema, options, *plan); !started)
+  if (const auto started = start_recovery(application, config, options, *plan); !started)
     return report_failure(started.error().text);
   if (!await_recovery(config, schema))
     return report_failure("the recovery has not finished; run `status`, and repeat this command");

@@ -32,6 +32,15 @@ void print_users(const user_table& users) {
   print(rows);
 }
 
+std::string rights_text(const user& entry) {
+  auto text = name_of(entry.role) +
+              (entry.prefixes.empty()
+                   ? " for all keys"
+                   : fmt::format(" for the prefixes {}", fmt::join(entry.prefixes, " ")));
+  if (!entry.groups.empty()) text += fmt::format("; groups {}", fmt::join(entry.groups, ","));
+  return entry.may_impersonate ? text + "; may impersonate" : text;
+}
+
 /// Applies the action of `options` to `users`. Returns the text to print once the file is written.
 result<std::string> change_users(user_table& users, const users_options& options) {
   const auto& name = options.name;
@@ -41,11 +50,8 @@ result<std::string> change_users(user_table& users, const users_options& options
     return failure{errc::not_found, "there is no user " + name + "; run `users list`"};
   auto entry = action == "add" ? user{name} : *existing;
   if (action != "add") users.remove(name);
-  if (action == "remove") {
-    users.revoke_certificates(
-        name, std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1});
-    return "removed the user " + name;
-  }
+  if (action == "remove") return "removed the user " + name;
+  const auto previous_rights = rights_text(entry);
   auto& hashes = entry.secret_hashes;
   std::string report = "removed the older secret of " + name;
   if (action == "add" || action == "set") {
@@ -55,7 +61,8 @@ result<std::string> change_users(user_table& users, const users_options& options
     entry.may_impersonate = options.may_impersonate;
   }
   if (action == "set") {
-    report = "changed the rights of " + name;
+    report = fmt::format("changed the rights of {}\n  before: {}\n  now:    {}", name,
+                         previous_rights, rights_text(entry));
   } else if (action == "retire") {
     if (hashes.size() < 2)
       return failure{errc::invalid_input, name + " has no older secret; run `users rotate` first"};
@@ -69,23 +76,9 @@ result<std::string> change_users(user_table& users, const users_options& options
   return report;
 }
 
-/// Returns the mistake in the command line, or an empty string.
-std::string usage_problem(const users_options& options) {
-  const auto& action = options.action;
-  const bool takes_role = action == "add" || action == "set";
-  if (options.name.empty() != (action == "list" || action == "export"))
-    return "usage: users list|export, or users add|set|remove|rotate|retire NAME";
-  if (takes_role && options.role.empty()) return "name the role: --role read|write|operate";
-  if (!takes_role && (!options.role.empty() || !options.prefixes.empty() ||
-                      !options.groups.empty() || options.may_impersonate))
-    return "--role, --prefix, --group and --impersonate are valid only with add and set";
-  return {};
-}
-
 }  // namespace
 
 int run_users_command(const users_options& options, const text_store& store) {
-  if (const auto problem = usage_problem(options); !problem.empty()) return usage_error(problem);
   for (int attempt = 1;; ++attempt) {
     const auto text = store.load();
     auto users = text ? user_table::parse(*text, options.file.empty() ? "the users" : options.file)
@@ -95,18 +88,16 @@ int run_users_command(const users_options& options, const text_store& store) {
     if (options.action == "list") print_users(*users);
     if (options.action == "export") print_document(users->to_toml());
     if (options.name.empty()) return exit_ok;
-    const bool had_operator = users->has_operator();
     const auto report = change_users(*users, options);
     if (!report) return usage_error(report.error().text);
-    if (had_operator && !users->has_operator() && !options.force)
-      return usage_error(
-          options.name +
-          " is the last user with the role operate; add another operator first, or pass --force");
     const auto saved = store.save(users->to_toml());
     if (saved) {
+      if (!options.file.empty() && options.action != "add")
+        print_line("only in the file {}:", options.file);
       print_document(*report);
       return exit_ok;
     }
+    if (saved.error().text == last_operator_text) return usage_error(last_operator_text);
     if (saved.error().code != errc::overloaded || attempt == 30)
       return report_failure(saved.error().text);
     std::this_thread::sleep_for(std::chrono::milliseconds{10 * attempt});
@@ -120,9 +111,12 @@ int run_users_command(const users_options& options) {
   const owned_socket directory{::open(path.parent_path().c_str(), O_RDONLY | O_CLOEXEC)};
   (void)::flock(directory.get(), LOCK_EX);
   const bool is_new = options.action == "add" && !std::filesystem::exists(path);
-  return run_users_command(options,
-                           {[&] { return is_new ? std::string{} : load_text(options.file); },
-                            [&](const std::string& text) { return write_atomically(path, text); }});
+  const auto previous = is_new ? std::string{} : load_text(options.file);
+  const auto save = [&](const std::string& wanted) {
+    const auto text = revise_users(*previous, wanted, command_time_ms(), options.force);
+    return text ? write_atomically(path, *text) : text.error();
+  };
+  return run_users_command(options, {[&] { return previous; }, save});
 }
 
 }  // namespace understudy

@@ -7,10 +7,12 @@
 #include "actors/node/vip_setup.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "apps/cli/commands/commands.hpp"
+#include "apps/cli/commands/node_configuration.hpp"
 #include "apps/cli/host/name_waiter.hpp"
 #include "apps/cli/host/shutdown_coordinator.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -77,8 +79,17 @@ class app_assembly final : public node_assembly {
       if (!version.empty()) status.setApplicationVersion(version);
       if (custom) custom(context, status);
     };
+    const auto check_settings = [this](const cluster_view& view, const std::string& settings,
+                                       bool allows_new_tables) {
+      if (!allows_new_tables)
+        if (auto known =
+                check_added_tables(view.settings.text, settings, config_language_of(application_));
+            !known)
+          return known;
+      return check_program_settings(application_, view, settings, config_.uses_tls());
+    };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
-                                           config_.services, add_status);
+                                           config_.services, add_status, check_settings);
     api->add_page(std::string{openapi_path},
                   {200, openapi_document(application_.name, application_.version,
                                          callable_services(application_))});

@@ -117,6 +117,7 @@ struct http_reply::state {
   std::shared_ptr<http_mailbox> mailbox;
   std::shared_ptr<http_exchange> exchange;
   std::function<void(int)> on_send;
+  std::function<void(http_response&)> filter;
 };
 
 http_reply::http_reply(std::shared_ptr<http_mailbox> mailbox,
@@ -130,8 +131,13 @@ void http_reply::on_send(std::function<void(int)> callback) const {
   state_->on_send = std::move(callback);
 }
 
+void http_reply::set_filter(std::function<void(http_response&)> filter) const {
+  state_->filter = std::move(filter);
+}
+
 void http_reply::send(http_response response) const {
   if (state_->on_send) state_->on_send(response.status);
+  if (state_->filter) state_->filter(response);
   state_->advance(state::phase::waiting, state::phase::responded,
                   [&] { state_->exchange->response = std::move(response); });
 }

@@ -41,7 +41,8 @@ struct http_settings {
   }
   /// Returns the reason for rejecting a request that another web site may have sent, or "".
   std::string check_site(const http_request& request, bool has_allowed_origin) const {
-    if (auto reason = check_origin(request.headers); !reason.empty() && !has_allowed_origin)
+    if (auto reason = check_origin(request.headers, uses_tls());
+        !reason.empty() && !has_allowed_origin)
       return reason;
     if (uses_tls() || is_open_to_all(request) || check_host(request.headers, names).empty())
       return {};
@@ -544,7 +545,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (method == kj::HttpMethod::OPTIONS) return channel_.fail(preflight_response(cors_));
     request_.peer = identity_.peer;
     request_.client = identity_.certificate;
-    if (!cors_.empty() && !check_origin(request_.headers).empty()) drop_ambient_login(request_);
+    if (!cors_.empty() && !check_origin(request_.headers, settings_.uses_tls()).empty())
+      drop_ambient_login(request_);
     if (const auto* users = settings_.users())
       if (auto refusal = log_in(*users)) return channel_.fail(with_cors(std::move(*refusal)));
     if (!has_logged_in()) channel_.end_after_request();
@@ -611,6 +613,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Promise<void> read_body(kj::AsyncInputStream& body, Response& out) {
     return body.tryRead(buffer_.begin(), 1, buffer_.size())
         .then([this, &body, &out](std::size_t count) {
+          // A GET may come without a login, so the handler learns only that it has a body.
+          if (request_.method != "POST" && count > 0) request_.body = "...";
           if (request_.method == "POST" && !is_body_discarded_)
             request_.body.append(buffer_.begin(), count);
           table_.update(entry_, reading_, request_.body.size());

@@ -86,6 +86,9 @@ class http_reply {
   /// Sets a function that receives the status of each send(), even if the client is gone. Call
   /// in the handler. The function is destroyed with the last copy of this reply.
   void on_send(std::function<void(int status)> callback) const;
+  /// Sets a function that may replace the response of each send(), after on_send() has seen the
+  /// status. Call in the handler.
+  void set_filter(std::function<void(http_response&)> filter) const;
 
   /// Returns true if the server has noticed that the client is gone, or has sent the fallback.
   bool is_abandoned() const;

@@ -32,10 +32,10 @@ std::string host_header_of(const http_headers& headers) {
 
 }  // namespace
 
-std::string check_origin(const http_headers& headers) {
+std::string check_origin(const http_headers& headers, bool uses_tls) {
   if (const auto origin = headers.find("Origin"); origin != headers.end()) {
     const auto scheme = origin->second.find("://");
-    if (scheme == std::string::npos ||
+    if (scheme == std::string::npos || (uses_tls && !origin->second.starts_with("https://")) ||
         !equals_ignoring_case(origin->second.substr(scheme + 3), host_header_of(headers)))
       return "cross-origin requests are rejected, unless they go to a service from an origin in "
              "http_origins of [cluster]";

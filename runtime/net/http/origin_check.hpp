@@ -11,8 +11,10 @@ namespace understudy {
 
 /// Returns the reason for rejecting a request with `headers`, or an empty string to accept the
 /// request. A browser sends the requesting page's site in Origin, and the name that the browser
-/// used for this server in Host. The two headers must agree.
-std::string check_origin(const http_headers& headers);
+/// used for this server in Host. The two headers must agree. With `uses_tls`, the page must
+/// use TLS too, because anybody on the network can forge a page without TLS. A cleartext port
+/// accepts both schemes, because a proxy may have ended TLS.
+std::string check_origin(const http_headers& headers, bool uses_tls);
 
 /// Returns the headers that let the page of another origin read the response to `request` (CORS;
 /// Fetch Standard, 3.2). Returns no headers unless the request's origin is in `origins`, and the

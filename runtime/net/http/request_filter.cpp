@@ -32,6 +32,21 @@ bool is_valid_target(std::string_view target) {
           !kj::decodeUriComponent(kj::arrayPtr(target.data(), target.size())).hadErrors);
 }
 
+/// Returns true if KJ would drop a segment of the path. A proxy that allows /product/tea/ would
+/// then also allow /product/tea/../bank, and the key `a//b` would become `a/b`.
+bool has_vanishing_segment(std::string_view target) {
+  auto rest = target.substr(0, target.find('?'));
+  if (rest.starts_with("http:")) rest.remove_prefix(rest.find('/'));
+  rest.remove_prefix(std::min(rest.find_first_not_of('/'), rest.size()));
+  while (!rest.empty()) {
+    const auto segment = rest.substr(0, rest.find('/'));
+    for (const std::string_view dots : {"", ".", "..", "%2e", "%2e.", ".%2e", "%2e%2e"})
+      if (equals_ignoring_case(segment, dots)) return true;
+    rest.remove_prefix(std::min(segment.size() + 1, rest.size()));
+  }
+  return false;
+}
+
 }  // namespace
 
 void request_filter::feed(std::string_view bytes) {
@@ -115,8 +130,10 @@ void request_filter::check_request_line(std::string_view line) {
   if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is supported");
   if (method != "GET" && method != "HEAD" && method != "POST" && method != "OPTIONS")
     return reject(405, "only GET, HEAD and POST are supported");
-  if (!is_valid_target(line.substr(0, target_end).substr(method.size() + 1)))
-    return reject(400, "the URL is malformed");
+  const auto target = line.substr(0, target_end).substr(method.size() + 1);
+  if (!is_valid_target(target)) return reject(400, "the URL is malformed");
+  if (has_vanishing_segment(target))
+    return reject(400, "the path has an empty or a dot segment; pass such a key as -?key=KEY");
   request_.is_http_1_0 = protocol == "HTTP/1.0";
   request_.next = part::header;
   pass_line(line);

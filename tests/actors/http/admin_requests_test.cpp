@@ -27,7 +27,7 @@ TEST_F(AdminApi, ServesAPageOnlyAtItsPathAndOnlyForGet) {
   EXPECT_EQ(get("/shop/logo.png").body, bytes);
   EXPECT_EQ(get("/shop/logo.png").headers["Content-Security-Policy"], "frame-ancestors 'none'");
   EXPECT_EQ(get("/shop").status, 404);
-  EXPECT_EQ(send_request({"POST", "/shop/logo.png", "{}"}).status, 404);
+  EXPECT_EQ(send_request({"POST", "/shop/logo.png", "{}"}).status, 405);
   server.reset();
 }
 
@@ -245,7 +245,7 @@ TEST_F(AdminApi, RejectsWhenTheNodeDoesNotServe) {
 TEST_F(AdminApi, RejectsUnknownPathsMethodsServicesAndRequestTypes) {
   EXPECT_EQ(get("/x").status, 404);
   EXPECT_EQ(get("/api/v1/services/things/Everything").status, 405);
-  EXPECT_EQ(AdminApi::send_request({"POST", "/healthz", ""}).status, 404);
+  EXPECT_EQ(AdminApi::send_request({"POST", "/healthz", ""}).status, 405);
   EXPECT_EQ(post("things", "{}").status, 404);
   EXPECT_EQ(post("others/Everything", "{}").body, "{\"error\":\"there is no service others\"}");
   EXPECT_EQ(post("things/Nothing", "{}").body,

@@ -58,7 +58,7 @@ def test_listing_and_broadcast(cluster):
     check("delivered to 1500 entities" in (output := sending.communicate()[0]), True, output)
     check({call(cluster, f"flows/follower/{key}")[1]["value"] for key in keys[::3]}, {2}, "the values after the broadcast")
     shows(cluster, "entities send follower Reset --all --id one", "has another message")
-    shows(cluster, "entities send follower Reset", "pass --all")
+    shows(cluster, "entities send follower Reset", "exactly one of")
 
 
 def test_failing_effect(cluster):
@@ -80,7 +80,7 @@ def test_longest_keys(cluster):
         shows(cluster, f"entities inspect starter {key}", "pending work: 1")
     page = {"cursor": ""}
     while "cursor" in page:
-        path = "/api/v1/pending/flows/outside?limit=1&cursor=" + page["cursor"]
+        path = "/api/v1/pending/flows/outside?limit=1" + (page["cursor"] and "&cursor=" + page["cursor"])
         status, page = wait_for("a page", lambda: (reply := cluster.request("a", "GET", path))[0] in range(500) and reply)
         check(status, 200, "the status of the next page")
     for key in keys:

@@ -158,7 +158,7 @@ class Recovery(unittest.TestCase):
             with measure("`recover` of 32 partitions ends"):
                 cluster.command("recover --lost b,c --yes")
             cluster.check_values(keys)
-            self.assertRegex(cluster.output("a"), r'action=POST /api/v1/nodes/recover \{"lost":\["b","c"\].{0,500}\n')
+            self.assertRegex(cluster.output("a"), r'action=POST /api/v1/nodes/recover lost:b\+c,.{0,100}\n')
 
     def test_is_the_next_step_when_a_partition_in_use_loses_its_quorum(self):
         priorities = {"a": "priority = 2", "b": "priority = 1", "c": "priority = 1"}

@@ -150,7 +150,10 @@ byId("lookup").addEventListener("submit", event => {
   event.preventDefault();
   lookUp(byId("key").value);
 });
-byId("list-keys").addEventListener("click", () => listKeys(`api/v1/services/${byId("entity").value}?limit=50&prefix=${encodeURIComponent(byId("key").value)}`));
+byId("list-keys").addEventListener("click", () => {
+  const prefix = encodeURIComponent(byId("key").value);
+  listKeys(`api/v1/services/${byId("entity").value}?limit=50${prefix && `&prefix=${prefix}`}`);
+});
 byId("list-stuck").addEventListener("click", () => listKeys(`api/v1/entities/${byId("entity").value}?stuck_seconds=${STUCK_SECONDS}`));
 document.addEventListener("click", ({target: {dataset}}) => {
   if (dataset?.type) byId("entity").value = dataset.type;

@@ -39,6 +39,11 @@ understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/
 understudy_test_run(orders_processes LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/orders_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/operator_test.py $<TARGET_FILE:flows>)
+set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
+understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
+understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.py $<TARGET_FILE:orders>)
+understudy_test_run(operator_procedures LABEL cluster COST 300 PROCESSORS 2 SOAK
+                    COMMAND ${operator}/procedures_test.py $<TARGET_FILE:orders> 1000)
 understudy_test_run(openapi_and_origins LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/openapi_test.py $<TARGET_FILE:orders>)
 understudy_test(embedded_test LABEL unit FOLDER embedded LINK understudy::app flows_schemas)
 if(TARGET embedded)

@@ -20,8 +20,8 @@ struct Caller {
 }
 
 struct StoredMessage {
-  # A message in an outbox, a timer, a pending effect, an open request, a kept reply, a job or a
-  # dead letter.
+  # A message in an outbox, a timer, a pending effect, an open request, a kept reply, a job, a dead
+  # letter, a message that is set aside, or the note of a send whose answer is awaited.
   number @0 :UInt64;         # The position in the channel, from 1. 0 for a timer.
   createdMillis @1 :Int64;   # The sender's time. Never decreases within a channel.
   dueMillis @2 :Int64;
@@ -46,12 +46,34 @@ struct StoredMessage {
   name @17 :Text;            # The name that the sender gave. For an open request, see `request`.
   step @18 :UInt64;          # The Flow.Step.number of the sender's step, or 0.
   isUndo @19 :Bool;          # True if the compensation of that step has sent the message.
-  isAbandoned @20 :Bool;     # For answer.rejection: true if the effect may have acted.
+  isAbandoned @20 :Bool;     # For answer.rejection: true if the work was cut short, and may have acted.
   attempts @21 :UInt32;      # For an effect: the number of failed attempts.
   attemptsMax @22 :UInt32;   # For an effect: the limit of `attempts`, or 0.
   request @23 :OpenRequest;  # Set for an open request and a kept reply.
   job @24 :Job;              # Set for a job.
   undoEffectId @25 :Text;    # For the answer of an effect with `isUndo`: the effect's id.
+  position @26 :UInt32;      # Counts the sends of the step or its undo, from 1.
+  ticket @27 :UInt64;        # Connects a send with its answer and its cancellation, or is 0.
+  purpose @28 :Purpose;
+  needsHandler @29 :Bool;    # True if the sender had an answer handler when it sent the message.
+  childFlow @30 :ChildFlow;  # Set in the answer to a request that has started a flow.
+  isCancelled @31 :Bool;     # For an awaited send: true once the cancellation has left.
+  backoffMillisMin @32 :UInt32;  # For an effect: see send_options::backoff.
+  backoffMillisMax @33 :UInt32;
+  retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
+
+  enum Purpose {
+    work @0;                 # For a handler of the program.
+    cancellation @1;         # Cancels the open request with `ticket`.
+    continuation @2;         # Runs the function that is due, if Flow.dueNumber is still `step`.
+    endOfFanOut @3;          # An answer: all messages of a step's fan-out have left.
+  }
+
+  struct ChildFlow {
+    isUndone @0 :Bool;       # True if the flow has undone all its steps, and so has not acted.
+    isFinal @1 :Bool;        # True if a final step of the flow may have acted.
+    reply @2 :Data;          # The reply of a flow that has not succeeded.
+  }
 }
 
 struct OpenRequest {
@@ -68,6 +90,9 @@ struct Job {
     broadcast @2;            # Sends the message to each entity of the receiver's type.
     endEffect @3;            # Abandons an effect at its deadline.
     parkEffects @4;          # Applies the park rules to the pending effects.
+    cancelSends @5;          # Cancels the open requests that a step has sent, up to `position`.
+    closeRequests @6;        # Cancels the requests that an entity holds open, for an operator.
+    resumeEntity @7;         # Handles the messages that were set aside for an entity.
   }
   kind @0 :Kind;
   table @1 :UInt64;          # The id of the table.
@@ -83,6 +108,7 @@ struct EntitySummary {
   openRequests @0 :UInt32;
   tables @1 :List(Table);
   flow @2 :Flow;
+  hasCancelledRequests @3 :Bool;  # If true, a reply to a request that is not open is dropped.
 
   struct Table {
     name @0 :Text;
@@ -92,23 +118,36 @@ struct EntitySummary {
 }
 
 struct Flow {
-  # The progress of an entity's named steps.
-  enum Phase { none @0; running @1; undoing @2; succeeded @3; failed @4; }
+  # The progress of an entity's named steps. All names are step_info::stored_name.
+  enum Phase { none @0; running @1; undoing @2; succeeded @3; failed @4; abandoned @5; }
+  enum Function { none @0; step @1; undo @2; finished @3; }
   phase @0 :Phase;
   reason @1 :Text;           # Why a step has failed.
   failedStep @2 :Text;
-  steps @3 :List(Step);      # The steps that have started, in order.
+  steps @3 :List(Step);      # The steps that the flow has reached, in order.
+  upcoming @4 :List(Text);   # The steps that were still ahead when the last one was chosen.
+  due @5 :Function;          # The function of the program that must run next.
+  dueNumber @6 :UInt64;      # Changes whenever another function becomes due.
+  id @7 :UInt64;             # Unique in the partition.
+  sinceMillis @8 :Int64;     # When the flow reached its current step, failed, or began an undo.
+  request @9 :Text;          # The id of the open request for which the flow runs, if there is one.
+  isCancelled @10 :Bool;     # True if that request was cancelled, or an operator has failed the flow.
+  isInterrupted @11 :Bool;   # True while the failed step's own work has given no cause for the failure.
 
   struct Step {
-    enum Status { running @0; done @1; failed @2; undoing @3; undone @4; }
+    enum Status { running @0; done @1; failed @2; undoing @3; undone @4; notUndone @5; }
     name @0 :Text;
     status @1 :Status;
     number @2 :UInt64;       # Marks the step's messages and timers. Changes when the undo starts.
-    awaited @3 :UInt32;      # The number of answers that have not arrived yet.
+    sent @3 :UInt32;         # The position of the last send.
     isWaiting @4 :Bool;      # True after wait().
-    hasSent @5 :Bool;
-    mayHaveActed @6 :Bool;   # True once an answer was done or abandoned.
+    isLeaving @5 :Bool;      # True after next().
+    mayHaveActed @6 :Bool;
     deadTimers @7 :UInt32;   # The number of the step's timers that are dead letters.
+    cancelledThrough @8 :UInt32;  # The sends up to this position were cancelled.
+    hasUndo @9 :Bool;        # As in the version that has run the step.
+    isFinal @10 :Bool;
+    isGivenUp @11 :Bool;     # True if an operator has discarded a part of the undo.
   }
 }
 
@@ -152,6 +191,7 @@ struct Invoke {
   acceptsLateReply @5 :Bool; # If true, the reply is a LateReply. Needed if the handler has a responder.
   idempotencyKey @6 :UInt64; # With acceptsLateReply: determines the id of the open request, unless 0.
   resume @7 :Text;           # If set, runs no handler, and reads the LateReply of the request with this id.
+  cancels @8 :Bool;          # With `resume`: cancels the request first, if it is still open.
 }
 
 struct LateReply {
@@ -160,6 +200,7 @@ struct LateReply {
     missing @1 :Void;        # This caller has no such request, or its reply has expired.
     open @2 :Void;
     reply @3 :Data;          # A Cap'n Proto stream message.
+    cancelled @4 :Text;      # Why the request has ended without a reply.
   }
 }
 
@@ -181,13 +222,14 @@ struct OutboxRequest {
       messages @6 :List(Data);
     }
     fireTimers @7 :List(Data);  # Also runs jobs and expires kept replies; see scheduled_name().
-    fetchEffects @8 :List(Data);
+    fetchEffects @8 :List(Data);  # Also records that an attempt of each may start.
     finishEffect :group {
       key @9 :Data;
       reply @10 :Data;       # Set if the effect succeeded.
       failure @11 :Text;
       hasCrashed @12 :Bool;  # True if the effect crashed two nodes.
       replyType @17 :UInt64;
+      mayHaveActed @26 :Bool;  # With `failure`: true if this attempt may have acted nevertheless.
     }
     barrier @13 :Void;       # Writes a log entry, so that the batch waits for the write quorum.
     listDeadLetters @14 :Text;  # Lists the dead letters with a higher id than this text.
@@ -202,6 +244,7 @@ struct OutboxRequest {
       key @22 :Data;
       attempt @23 :UInt32;   # Counts from 1.
       failure @24 :Text;
+      delayMillis @27 :UInt32;  # The time until the next attempt.
     }
   }
 }

@@ -48,6 +48,13 @@ class dispatcher {
   /// `rejected` if the steps cannot run.
   void discard(message::StoredMessage::Reader letter);
 
+  /// Fails the running step of an entity for an operator, and cancels the entity's open requests.
+  /// The undos follow in the background. Throws `rejected` if a step would stay without its undo,
+  /// unless `abandons`, which also gives up the undo that the flow is waiting for.
+  /// @returns false if the entity has neither an unfinished flow nor an open request.
+  bool fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
+                   bool abandons);
+
   // These functions do nothing if the effect has already ended, so only the first outcome counts.
   void finish_effect(message::OutboxRequest::FinishEffect::Reader result);
   void fail_effect(message::OutboxRequest::FailEffect::Reader attempt);

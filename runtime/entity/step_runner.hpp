@@ -29,9 +29,6 @@ class step_work {
   ~step_work() = default;
 };
 
-/// Returns why this version of the program cannot continue `flow`, or an empty string.
-std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow);
-
 /// Makes the step of `timer`, which has become a dead letter, wait for the operator. Otherwise the
 /// step would find no pending timer, and succeed although its timeout has never run.
 void count_dead_timer(outbox& records, message::StoredMessage::Reader timer);

@@ -11,9 +11,10 @@ namespace understudy::entities {
 
 namespace {
 
-constexpr std::array<std::string_view, 18> section_names{
-    "tail", "head", "message", "inbox", "serial", "effect", "dead",    "barrier", "pause",
-    "log",  "park", "summary", "reply", "timer",  "sent",   "request", "row",     "job"};
+constexpr std::array<std::string_view, 21> section_names{
+    "tail",    "head",  "message", "inbox", "serial",  "effect",  "dead",
+    "barrier", "pause", "log",     "park",  "summary", "reply",   "ticket",
+    "timer",   "sent",  "request", "row",   "job",     "awaited", "aside"};
 
 std::string_view hidden_prefix(bool is_ordered) {
   static const std::string prefix = kind_prefix(hidden_kind);

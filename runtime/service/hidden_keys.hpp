@@ -7,8 +7,8 @@
 /// whatever the hash of the key is. The sections from `timer` on are in the namespace
 /// `ordered_kind` instead, so that a request can read their names by prefix (key_range.hpp).
 ///
-/// OWNER is the result of owner_name(). TYPE, TABLE and SERIAL are numbers of 16 hexadecimal
-/// digits.
+/// OWNER is the result of owner_name(). TYPE, TABLE, SERIAL, STEP, POSITION and TICKET are numbers
+/// of 16 hexadecimal digits.
 ///
 /// | section | name                                    | value           |
 /// |---------|-----------------------------------------|-----------------|
@@ -25,11 +25,14 @@
 /// | park    | empty                                   | ParkRules       |
 /// | summary | OWNER                                   | EntitySummary   |
 /// | reply   | OWNER ID                                | StoredMessage   |
+/// | ticket  | OWNER TICKET                            | OpenRequest     |
 /// | timer   | OWNER TYPE NAME                         | StoredMessage   |
-/// | sent    | OWNER TYPE NAME, 0, the effect's name   | Empty           |
+/// | sent    | OWNER TYPE NAME, 0, the effect's name   | ChannelPosition |
 /// | request | OWNER ID                                | StoredMessage   |
 /// | row     | TABLE and the row's key                 | the row         |
 /// | job     | see jobs.hpp                            | StoredMessage   |
+/// | awaited | OWNER STEP POSITION TYPE NAME, 0, TICKET| StoredMessage   |
+/// | aside   | OWNER SERIAL                            | StoredMessage   |
 
 #include <cstdint>
 #include <optional>
@@ -57,11 +60,14 @@ enum class section : unsigned char {
   park,
   summary,
   reply,
+  ticket,
   timer,
   sent,
   request,
   row,
-  job
+  job,
+  awaited,
+  aside
 };
 
 /// One end of an ordered channel, written as `SERVICE/PARTITION/WRITER`. The sender names a channel

@@ -39,6 +39,11 @@ const handler_info* receiver_info::find_public(std::string_view request) const {
   return nullptr;
 }
 
+const step_info* receiver_info::find_step(std::string_view stored_name) const {
+  const auto found = std::ranges::find(steps, stored_name, &step_info::stored_name);
+  return found == steps.end() ? nullptr : &*found;
+}
+
 std::string class_name(std::string_view class_id) {
   const std::string mangled{class_id};
   const std::unique_ptr<char, void (*)(void*)> readable{

@@ -43,8 +43,10 @@ struct table_info {
 /// One named step of an entity type that derives from `steps`.
 struct step_info {
   std::string name;
-  std::function<void(invocation&)> run;
-  std::function<void(invocation&)> undo;  ///< Null if the step needs no compensation.
+  std::string stored_name;  ///< The name in stored flows: the step's first name.
+  std::function<void(invocation&)> run = {};
+  std::function<void(invocation&)> undo = {};  ///< Null if the step needs no compensation.
+  bool is_final = false;
 };
 
 enum class receiver_kind : unsigned char { entity, effect, actor };
@@ -73,6 +75,8 @@ struct receiver_info {
   const handler_info* find(std::uint64_t type, bool is_answer = false) const;
   /// Returns the handler of the public request with the unqualified name `request`, or null.
   const handler_info* find_public(std::string_view request) const;
+  /// Returns the step with `stored_name`, or null.
+  const step_info* find_step(std::string_view stored_name) const;
 };
 
 /// Returns the readable name of the class with the mangled name `class_id`.

@@ -54,12 +54,25 @@ class steps : public entity<State> {
  public:
   /// One element of `plan()`.
   struct step {
-    /// The stored name. Keep it in the plan while any flow has started the step and not finished.
+    /// The name by which the program and operators refer to the step.
     const char* name;
     /// Starts the work of the step.
     void (Derived::*run)();
     /// Starts the compensation, or is null.
     void (Derived::*undo)() = nullptr;
+    /// See as_final().
+    bool is_final = false;
+    /// See formerly().
+    const char* stored_name = name;
+
+    /// Marks a step that cannot be taken back, such as shipping. Once it has started, the flow
+    /// refuses cancellations, and if it may have acted, no earlier step is undone.
+    constexpr step as_final() const { return {name, run, undo, true, stored_name}; }
+    /// Declares the first name of a renamed step. Flows keep storing that name, so that earlier
+    /// versions of the program can continue them after a rollback.
+    constexpr step formerly(const char* first_name) const {
+      return {name, run, undo, is_final, first_name};
+    }
   };
 
   /// Runs once after the last step or the last undo. Redeclare it as a public member function.
@@ -79,7 +92,8 @@ class steps : public entity<State> {
       };
     };
     for (const step& each : Derived::plan()) {
-      info.steps.push_back({each.name, in_entity(each.run), nullptr});
+      info.steps.push_back(
+          {each.name, each.stored_name, in_entity(each.run), nullptr, each.is_final});
       if (each.undo != nullptr) info.steps.back().undo = in_entity(each.undo);
     }
     info.finish_steps = in_entity(&Derived::finished);

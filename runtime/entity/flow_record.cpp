@@ -1,0 +1,39 @@
+#include "runtime/entity/flow_record.hpp"
+
+namespace understudy::entities {
+
+namespace {
+
+bool is_settled(message::Flow::Step::Reader step) {
+  return step.getStatus() == message::Flow::Step::Status::UNDONE ||
+         step.getStatus() == message::Flow::Step::Status::NOT_UNDONE;
+}
+
+}  // namespace
+
+bool is_unfinished(message::Flow::Reader flow) {
+  return flow.getPhase() == message::Flow::Phase::RUNNING ||
+         flow.getPhase() == message::Flow::Phase::UNDOING;
+}
+
+message::Flow::Step::Reader current_step_of(message::Flow::Reader flow) {
+  const auto steps = flow.getSteps();
+  for (auto i = steps.size(); i-- > 0;)
+    if (!is_settled(steps[i]) || i == 0) return steps[i];
+  return {};
+}
+
+std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
+  if (!is_unfinished(flow)) return {};
+  for (const auto each : flow.getSteps())
+    if (!is_settled(each) && entity.find_step(each.getName().cStr()) == nullptr)
+      return each.getName();
+  return {};
+}
+
+std::string shown_step_name(const detail::receiver_info& entity, std::string_view stored_name) {
+  const auto* step = entity.find_step(stored_name);
+  return step != nullptr ? step->name : std::string{stored_name};
+}
+
+}  // namespace understudy::entities

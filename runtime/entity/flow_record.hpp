@@ -1,0 +1,23 @@
+#pragma once
+/// Pure functions that interpret a stored message::Flow for one version of the program.
+
+#include "runtime/service/receiver_info.hpp"
+
+#include <string>
+#include <vector>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy::entities {
+
+/// Returns true if `flow` has started and has not ended.
+bool is_unfinished(message::Flow::Reader flow);
+/// Returns the step that an unfinished flow is running or undoing, or has dealt with last.
+message::Flow::Step::Reader current_step_of(message::Flow::Reader flow);
+/// Returns the stored name of a step that `flow` may still have to undo and that `entity` lacks, or
+/// an empty string. This version of the program cannot continue such a flow.
+std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow);
+/// Returns the name that this version of the program gives to the step `stored_name`.
+std::string shown_step_name(const detail::receiver_info& entity, std::string_view stored_name);
+
+}  // namespace understudy::entities

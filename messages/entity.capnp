@@ -57,7 +57,7 @@ struct StoredMessage {
   purpose @28 :Purpose;
   needsHandler @29 :Bool;    # True if the sender had an answer handler when it sent the message.
   childFlow @30 :ChildFlow;  # Set in the answer to a request that has started a flow.
-  isCancelled @31 :Bool;     # For an awaited send: true once the cancellation has left.
+  isCancelled @31 :Bool;     # For an awaited send and an open request: true after the cancellation.
   backoffMillisMin @32 :UInt32;  # For an effect: see send_options::backoff.
   backoffMillisMax @33 :UInt32;
   retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
@@ -131,7 +131,7 @@ struct Flow {
   id @7 :UInt64;             # Unique in the partition.
   sinceMillis @8 :Int64;     # When the flow reached its current step, failed, or began an undo.
   request @9 :Text;          # The id of the open request for which the flow runs, if there is one.
-  isCancelled @10 :Bool;     # True if that request was cancelled, or an operator has failed the flow.
+  isCancelled @10 :Bool;     # True if the failure has come from outside the step.
   isInterrupted @11 :Bool;   # True while the failed step's own work has given no cause for the failure.
 
   struct Step {
@@ -147,7 +147,7 @@ struct Flow {
     cancelledThrough @8 :UInt32;  # The sends up to this position were cancelled.
     hasUndo @9 :Bool;        # As in the version that has run the step.
     isFinal @10 :Bool;
-    isGivenUp @11 :Bool;     # True if an operator has discarded a part of the undo.
+    isGivenUp @11 :Bool;     # True if an operator lets the flow end without the complete undo.
   }
 }
 

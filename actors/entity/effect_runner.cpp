@@ -1,11 +1,14 @@
 #include "actors/entity/effect_runner.hpp"
 
+#include <understudy/entity.hpp>
+
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 namespace understudy::entities {
 
@@ -34,17 +37,33 @@ std::string reason_to_postpone(const detail::handler_info* handler,
   return unknown.empty() ? "" : "has a pending message with " + unknown + "; finish the upgrade";
 }
 
+/// Returns the delay after the attempt `number` of `effect`. Jitter from `random` spreads the
+/// retries of effects that have failed together.
+std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Reader effect,
+                                                     std::uint32_t number, std::uint64_t random) {
+  const auto or_default = [](std::uint32_t ms, duration fallback) {
+    return ms != 0 ? ms * 1ms : fallback;
+  };
+  const auto first = or_default(effect.getBackoffMillisMin(), effect_backoff_min);
+  const auto longest =
+      std::max(first, or_default(effect.getBackoffMillisMax(), effect_backoff_max));
+  return std::min(first * std::exp2(std::min(number - 1, 32u)), longest * 1.0) *
+         (1 - static_cast<double>(random % 256) / 1024);
+}
+
 }  // namespace
 
 /// One run of an effect's handler. The effect's thread owns this object until the run has ended.
 struct effect_runner::attempt {
-  enum class result_kind { retry, done, rejected, crashed };
+  enum class result_kind { retry, done, rejected, reply_lost, crashed };
 
   std::string record;  ///< The serialized StoredMessage.
   const detail::handler_info* handler = nullptr;
   std::uint32_t number = 1;
   std::stop_token stop = {};
   std::shared_ptr<http_transport> http = {};
+  std::int64_t now_ms = 0;
+  std::chrono::duration<double, std::milli> requested_delay = {};
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -53,17 +72,21 @@ struct effect_runner::attempt {
     const stored_message pending{record};
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{64};
-    detail::invocation call{pending->getEffectId().cStr(), 0, *body, reply};
+    detail::invocation call{pending->getEffectId().cStr(), now_ms, *body, reply};
     call.attempt = number;
     call.stop = stop;
     call.http = http;
     const work_scope scope{host.crashes(), work, handler->label};
     handler->run(call);
     if (size_in_bytes(reply) > host.message_bytes_max())
-      throw rejected{"the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes"};
+      return conclude(result_kind::reply_lost,
+                      "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
     conclude(result_kind::done, to_bytes(reply));
   } catch (const rejected& e) {
     conclude(result_kind::rejected, e.what());
+  } catch (const retry_after& e) {
+    requested_delay = e.delay;
+    conclude(result_kind::retry, e.what());
   } catch (const std::exception& e) {
     conclude(result_kind::retry, e.what());
   } catch (...) {
@@ -180,6 +203,9 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   }
   // The job that abandons the effect is due, but may be late.
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms) return release(id, 1s);
+  if (pending->getRetryAtMillis() > now_ms)
+    return release(id, (pending->getRetryAtMillis() - now_ms) * 1ms);
+  started->now_ms = now_ms;
   auto& active = active_.at(id);
   active.sender = describe(pending->getSender());
   started->stop = active.stop.get_token();
@@ -206,12 +232,9 @@ void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attemp
 }
 
 void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& ended) {
-  const auto doublings = std::min(ended->number - 1, 10u);
-  const auto ceiling = std::min(effect_backoff_min * (1 << doublings), effect_backoff_max);
-  // Jitter spreads the retries of effects that failed together.
-  const auto delay =
-      ceiling -
-      ceiling / 1024 * static_cast<std::int64_t>(relay_.node().ports.random->next() % 256);
+  const auto backoff =
+      backoff_of(*stored_message{ended->record}, ended->number, relay_.node().ports.random->next());
+  const auto delay = detail::delay_ms(std::max(backoff, ended->requested_delay)) * 1ms;
   const bool is_last = ended->number == stored_message(ended->record)->getAttemptsMax();
   if (!is_last && is_pending(id))
     client_.report_blocked("the effect " + std::string{effect_destination(id.second)} +
@@ -226,6 +249,7 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
         auto failure = request.initFailEffect();
         failure.setKey(data_of(id.second));
         failure.setAttempt(ended->number);
+        failure.setDelayMillis(detail::delay_ms(delay));
         failure.setFailure(shortened(ended->content));
       },
       [this, id, ended, delay, is_last](const outbox_reply* reply) {
@@ -242,6 +266,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
       [&](auto request) {
         auto result = request.initFinishEffect();
         result.setKey(data_of(id.second));
+        result.setMayHaveActed(ended->result == attempt::result_kind::reply_lost);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
         if (ended->result != attempt::result_kind::done)
           return result.setFailure(ended->content.substr(0, 4096));

@@ -547,9 +547,13 @@ class relay final : public node_actor {
     auto& lead_ms = partitions_[partition].clock_lead_ms;
     lead_ms = std::min(std::max(lead_ms, reply.getNowMillis() - node().cluster_time_ms()),
                        reply.getNowMillis() - sent_ms);
+    // A large backlog that waits for another version must not crowd out the timers that can fire.
+    const auto delay =
+        relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
     owner_.index.with(partition, [&](partition_work& work) {
       for (const auto waiting : reply.getRecords())
-        work.timers.postpone(text_of(waiting), reply.getNowMillis() + relay_blocked_delay / 1ms);
+        work.timers.postpone(text_of(waiting),
+                             reply.getNowMillis() + static_cast<std::int64_t>(delay / 1ms));
       for (const auto job : reply.getCongestedJobs())
         work.timers.postpone(text_of(job), reply.getNowMillis() + congested_job_delay_ms);
     });

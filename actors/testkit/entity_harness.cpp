@@ -65,6 +65,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
   }
   entities::receiver_name locate(const outgoing_message& message) override {
     schemas_[message.type.getProto().getId()] = message.type;
+    if (message.may_stay_open) open_types_.insert(message.type.getProto().getId());
     return {service_,
             classes_.try_emplace(class_name(message.receiver_class), message.receiver_class)
                 .first->first};
@@ -156,10 +157,13 @@ class entity_harness::partition final : public entities::dispatch_environment {
       case section::reply:
         return deliveries_.push_back([this, value] {
           const stored_message kept{value};
-          open_calls.extract(kept->getRequest().getId().cStr())
-              .mapped()
-              ->complete({.kind = outcome_kind::done,
-                          .reply = std::string{text_of(kept->getAnswer().getReply())}});
+          const auto result = kept->getAnswer();
+          if (const auto call = open_calls.extract(kept->getRequest().getId().cStr()))
+            call.mapped()->complete(
+                result.isReply() ? call_outcome{.kind = outcome_kind::done,
+                                                .reply = std::string{text_of(result.getReply())}}
+                                 : call_outcome{outcome_kind::cancelled, message::Reason::NONE,
+                                                result.getRejection()});
         });
       case section::dead: return describe_dead_letter(*stored_message{value});
       default: return;
@@ -176,6 +180,10 @@ class entity_harness::partition final : public entities::dispatch_environment {
   }
 
   void describe_dead_letter(message::StoredMessage::Reader letter) {
+    if (letter.getPurpose() != message::StoredMessage::Purpose::WORK) {
+      dead_letter_ = "the entity would get a dead letter: " + std::string{letter.getFailure()};
+      return;
+    }
     const auto kind = entities::kind_of(letter);
     const std::string subject = kind == entities::work_kind::timer ? "the timer "
                                 : kind == entities::work_kind::answer
@@ -202,7 +210,24 @@ class entity_harness::partition final : public entities::dispatch_environment {
         schema_of(sent), *entities::stored_record<capnp::AnyPointer>{sent.getBody()},
         "alone-" + std::to_string(sent.getNumber()), std::move(respond));
     shown->on_failure = std::move(fail);
+    if (may_be_cancelled(sent))
+      probed_requests_[sent.getTicket()] = {shown, entities::edited_copy(sent, [](auto) {})};
     probes.at({classes_.at(to.getName()), std::string{text_of(to.getKey())}})->receive(shown);
+  }
+
+  bool may_be_cancelled(message::StoredMessage::Reader sent) const {
+    return sent.getTicket() != 0 && !sent.hasEffectId() && open_types_.contains(sent.getType());
+  }
+
+  void cancel_at_probe(std::uint64_t ticket) {
+    const auto request = probed_requests_.extract(ticket);
+    if (!request) return;
+    request.mapped().first->is_cancelled = true;
+    --awaited_answers;
+    hidden.answer(*stored_message{request.mapped().second}, [](auto answer) {
+      answer.getAnswer().setRejection("the sender has cancelled the request");
+      answer.setIsAbandoned(true);
+    });
   }
 
   void deliver(const std::string& bytes) {
@@ -210,9 +235,12 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (sent->getReceiver().getName().cStr() == entity.name &&
         text_of(sent->getReceiver().getKey()) == key)
       return execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
+    if (sent->getPurpose() == message::StoredMessage::Purpose::CANCELLATION)
+      return cancel_at_probe(sent->getTicket());
     awaited_answers += sent->getWantsAnswer() ? 1u : 0u;
     show_to_probe(*sent, [this, bytes](bool is_done, const std::string& content) {
       const stored_message answered{bytes};
+      if (may_be_cancelled(*answered) && probed_requests_.erase(answered->getTicket()) == 0) return;
       execute([&](entities::dispatcher&) {
         if (!answered->getWantsAnswer())
           return is_done ? void() : void(hidden.add_dead_letter(1, *answered, content));
@@ -256,6 +284,9 @@ class entity_harness::partition final : public entities::dispatch_environment {
   const std::string service_ = "alone";
   std::map<std::string, const char*> classes_;  ///< The class ids of the receivers, by name.
   std::map<std::uint64_t, capnp::StructSchema> schemas_;  ///< Of the sent messages, by type id.
+  std::set<std::uint64_t> open_types_;  ///< The sent types whose handlers take a responder.
+  /// The requests of these types that probes hold, with their records, by ticket.
+  std::map<std::uint64_t, std::pair<std::shared_ptr<probed_message>, std::string>> probed_requests_;
   std::deque<std::function<void()>> deliveries_;
   /// The scheduled_name() of each timer and job, by due time and then in the order of their
   /// setting.
@@ -284,7 +315,9 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyP
                                               .accepts_late_reply = true});
   capnp::MallocMessageBuilder reply{64};
   try {
-    entities::dispatcher{self, self.records}.invoke(request->getRoot<message::Invoke>(), reply);
+    self.execute([&](entities::dispatcher& handlers) {
+      handlers.invoke(request->getRoot<message::Invoke>(), reply);
+    });
     if (const auto late = reply.getRoot<message::LateReply>().asReader(); late.isReply())
       result->complete(
           {.kind = outcome_kind::done, .reply = std::string{text_of(late.getReply())}});
@@ -295,6 +328,29 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyP
   }
   self.settle();
   return result;
+}
+
+bool entity_harness::cancel(const std::shared_ptr<call_state>& call) try {
+  auto& self = *partition_;
+  const auto open =
+      std::ranges::find_if(self.open_calls, [&](const auto& each) { return each.second == call; });
+  if (open == self.open_calls.end()) return true;
+  const stored_message stored{self.hidden.get(
+      section::request, entities::owner_name(self.entity.name, self.key) + open->first)};
+  const auto request = entities::make_invoke({.entity = self.entity.name,
+                                              .key = self.key,
+                                              .type = stored->getType(),
+                                              .resume = open->first});
+  auto invoke = request->getRoot<message::Invoke>();
+  invoke.setCaller(stored->getRequest().getCaller());
+  invoke.setCancels(true);
+  capnp::MallocMessageBuilder reply{64};
+  self.execute([&](entities::dispatcher& handlers) { handlers.invoke(invoke, reply); });
+  self.settle();
+  return true;
+} catch (const inner_rejection& e) {
+  if (e.reason == message::Reason::INTERNAL_ERROR) throw;
+  return false;
 }
 
 void entity_harness::advance(std::chrono::milliseconds length) {
@@ -348,7 +404,8 @@ std::string entity_harness::current_step() const {
   const auto summary = partition_->summary();
   const auto steps = summary->getFlow().getSteps();
   return summary->getFlow().getPhase() == message::Flow::Phase::RUNNING
-             ? steps[steps.size() - 1].getName()
+             ? entities::shown_step_name(partition_->entity,
+                                         steps[steps.size() - 1].getName().cStr())
              : "";
 }
 

@@ -22,6 +22,7 @@ class entity_harness {
   std::shared_ptr<call_state> call(std::uint64_t type, capnp::AnyPointer::Reader body,
                                    const principal& caller);
   /// Fires the timers that become due within `length`, each at its due time.
+  bool cancel(const std::shared_ptr<call_state>& call);
   void advance(std::chrono::milliseconds length);
 
   // The Readers of these functions point into copies, which live as long as this object.

@@ -23,10 +23,10 @@ std::optional<std::string> find_flow_violation(message::Flow::Reader flow) {
     const bool is_undone = step.getStatus() == status::UNDONE;
     if (flow.getPhase() == phase::SUCCEEDED && step.getStatus() != status::DONE)
       return "has succeeded without completing the step " + name;
-    if ((flow.getPhase() == phase::FAILED || has_earlier_undo) && !is_undone)
+    const bool is_given_up =
+        step.getStatus() == status::NOT_UNDONE && flow.getPhase() != phase::FAILED;
+    if ((flow.getPhase() == phase::FAILED || has_earlier_undo) && !is_undone && !is_given_up)
       return "has not undone the step " + name;
-    if (is_undone && step.getAwaited() > 0)
-      return "has undone the step " + name + " before its answers";
     has_earlier_undo |= is_undone || step.getStatus() == status::UNDOING;
   }
   return std::nullopt;
@@ -40,7 +40,7 @@ bool is_reply_to(const record_change& change, std::string_view name,
   if (hidden->section == entities::section::reply) return hidden->name == name;
   if (hidden->section != entities::section::message || !open.getWantsAnswer()) return false;
   const entities::stored_message sent{*change.value};
-  return sent->getAnswer().isReply() && sent->getType() == open.getType() &&
+  return !sent->getAnswer().isNone() && sent->getType() == open.getType() &&
          text_of(sent->getReceiver().getKey()) == text_of(open.getSender().getKey());
 }
 

@@ -34,6 +34,7 @@ class probed_message {
 
   /// Reports a failed attempt of an effect. Set only in `alone`.
   std::function<void(const std::string& text)> on_failure;
+  bool is_cancelled = false;  ///< See probed::cancelled().
 
  private:
   capnp::StructSchema type_;

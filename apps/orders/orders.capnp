@@ -19,11 +19,12 @@ struct Reserve { count @0 :UInt32; }
 # To an order.
 struct Place { sku @0 :Text; count @1 :UInt32; total @2 :UInt32; }
 struct Placed {
-  enum Outcome { shipped @0; soldOut @1; declined @2; }
+  enum Outcome { shipped @0; soldOut @1; declined @2; cancelled @3; underReview @4; }
   outcome @0 :Outcome;
   reason @1 :Text;       # Why the order was not shipped.
 }
 struct Decide { approve @0 :Bool; }
+struct Cancel {}
 struct Timeout {}
 
 # To the bank and the warehouse.

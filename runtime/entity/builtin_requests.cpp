@@ -2,6 +2,7 @@
 
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/inspection.hpp"
+#include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/execute.hpp"
@@ -155,13 +156,12 @@ class outbox_step {
         if (must_yield(slice)) break;
         const auto work = key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
                                                sent->getCreatedMillis(), sent->getNumber()));
-        if (const auto reason = dispatcher_.reason_to_wait(work, *sent); !reason.empty()) {
+        if (const auto reason = dispatcher_.receive(work, *sent); !reason.empty()) {
           reply_.setBlocked(reason);
           if (mutant(bug::blocked_message_skipped)) continue;
           break;
         }
         check_sequence(source, sent->getNumber(), inbox.getNumber());
-        dispatcher_.handle(work, *sent);
         inbox.setNumber(sent->getNumber());
         inbox.setCreatedMillis(sent->getCreatedMillis());
         inbox.setHandledCount(inbox.getHandledCount() + 1);
@@ -202,6 +202,10 @@ class outbox_step {
     for (const auto each : names) {
       if (must_yield(slice)) break;
       const auto obstacle = dispatcher_.fire(text_of(each), only_reclaims);
+      // Each firing handles one of the messages that are set aside.
+      if (obstacle == "" &&
+          text_of(each).starts_with(scheduled_name(section::job, resume_job_name(""))))
+        while (!must_yield(slice) && dispatcher_.fire(text_of(each)) == "") continue;
       if (!obstacle && text_of(each).starts_with(scheduled_name(section::job, "")))
         congested.push_back(each);
       if (!obstacle) continue;
@@ -219,15 +223,17 @@ class outbox_step {
 
   /// Returns one record per name, up to the size of a batch. A finished effect has an empty record.
   void fetch_effects(capnp::List<capnp::Data>::Reader names) {
-    view_.read_only();
+    bool has_written = false;
     std::vector<record_bytes> found;
     std::size_t bytes = 0;
     for (const auto name : names) {
       if (bytes >= host_.batch_bytes()) break;
+      has_written |= dispatcher_.start_attempt(text_of(name));
       auto stored = outbox_.get(section::effect, text_of(name));
       found.push_back(stored ? std::move(stored) : record_bytes{std::string_view{}});
       bytes += found.back()->size();
     }
+    if (!has_written) view_.read_only();
     set_records(reply_, found);
   }
 
@@ -306,7 +312,7 @@ class outbox_step {
 
 /// Returns true if `request` is of a kind that a watch repeats.
 bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
-  if (request.getType() == 0 || request.hasResume()) return true;
+  if (request.getType() == 0 || request.hasResume()) return !request.getCancels();
   const auto* entity = owner.find(request.getEntity().cStr());
   const auto* handler = entity == nullptr ? nullptr : entity->find(request.getType());
   return handler != nullptr && handler->is_read_only;

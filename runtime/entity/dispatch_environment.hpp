@@ -54,6 +54,9 @@ class dispatch_environment {
 
   /// See entity_host::writer_of().
   virtual std::uint64_t writer() const { return 0; }
+  virtual bool is_multi_writer() const { return false; }
+  /// Returns the size of the messages that the partition has set aside.
+  virtual std::uint64_t aside_bytes() const { return 0; }
   /// See work_index::backlog_bytes().
   virtual std::uint64_t backlog_bytes(const std::string&, bool /*is_effect*/) const { return 0; }
   virtual crash_verdict verdict(work_id) const { return crash_verdict::run; }

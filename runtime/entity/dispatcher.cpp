@@ -1,5 +1,6 @@
 #include "runtime/entity/dispatcher.hpp"
 
+#include "runtime/entity/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"
@@ -14,6 +15,7 @@ namespace understudy::entities {
 namespace {
 
 using message::StoredMessage;
+using canceller = handler_runner::canceller;
 
 // The outcomes in the metrics that also select the kind of an answer.
 constexpr std::string_view failed_outcome = "failed";
@@ -26,9 +28,20 @@ std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   return (key_hash({words.asChars().begin(), words.asChars().size()}) ^ request.getType()) | 1;
 }
 
+/// Returns true unless `pending` is one of the framework's own messages.
+bool is_for_program(StoredMessage::Reader pending) {
+  return pending.getPurpose() == StoredMessage::Purpose::WORK;
+}
+
 /// Returns true for the answer of a compensation that has not succeeded.
 bool is_failed_undo(StoredMessage::Reader pending) {
-  return pending.getIsUndo() && pending.getAnswer().isRejection();
+  return is_for_program(pending) && pending.getIsUndo() && pending.getAnswer().isRejection();
+}
+
+/// Returns true for an answer or a timer of its receiver's step or undo.
+bool is_input_of_step(StoredMessage::Reader pending) {
+  return pending.getStep() != 0 &&
+         (kind_of(pending) == work_kind::answer || kind_of(pending) == work_kind::timer);
 }
 
 }  // namespace
@@ -37,6 +50,15 @@ bool is_failed_undo(StoredMessage::Reader pending) {
 std::string scheduled_name(section part, std::string_view name) {
   return std::string{part == section::job ? ".j" : part == section::reply ? ".r" : ""}.append(name);
 }
+
+dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
+    : environment_(environment),
+      records_(records),
+      outbox_(environment, records),
+      runner_(environment, outbox_, [this](const transaction_result& result) {
+        result.only_deletes ? note_reclaiming() : note_growth();
+        for (const auto& name : result.started_effects) apply_park_rules(name);
+      }) {}
 
 void dispatcher::finish() {
   if (is_reclaiming_ && !may_grow_) records_.use_reserve();
@@ -51,11 +73,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
                    request.getEntity().cStr()};
   const auto key = text_of(request.getKey());
   detail::check_entity_key(key);
-  if (request.hasResume()) {
-    records_.read_only();
-    find_late_reply({request}, request.getResume().cStr(), reply.initRoot<message::LateReply>());
-    return;
-  }
+  if (request.hasResume()) return resume(*entity, request, reply.initRoot<message::LateReply>());
   if (request.getType() == 0) {
     records_.read_only();
     const stored_record<capnp::AnyPointer> state{
@@ -74,11 +92,25 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
                               "but not on the node that took the request; finish the upgrade"};
   if (handler->is_read_only) records_.read_only();
   try {
-    call({entity, handler}, {request}, reply);
+    call({entity, handler}, {.call = request, .handler = handler}, reply);
   } catch (...) {
     throw inner_rejection{environment_.explain_exception(*handler, request.getBody())};
   }
   finish();
+}
+
+void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Reader request,
+                        message::LateReply::Builder out) {
+  const std::string id = request.getResume();
+  find_late_reply({request}, id, out);
+  if (!request.getCancels() || !out.isOpen()) return records_.read_only();
+  try {
+    runner_.cancel_request({entity, text_of(request.getKey())}, id,
+                           "the client has cancelled the request", canceller::sender);
+  } catch (...) {
+    throw inner_rejection{runner_.explain_exception("the handler of a cancellation")};
+  }
+  find_late_reply({request}, id, out);
 }
 
 /// The id of an open request follows from its idempotency key, so a retry finds the request even
@@ -88,7 +120,7 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
   const auto run_with = [&](capnp::MessageBuilder& handler_reply) {
     detail::invocation run{text_of(request.getKey()), records_.now_ms(), request.getBody(),
                            handler_reply};
-    return run_handler(to, input, run, 0);
+    return runner_.handle({*to.entity, run.key}, input, run);
   };
   if (!request.getAcceptsLateReply()) return void(run_with(reply));
   auto late = reply.initRoot<message::LateReply>();
@@ -104,7 +136,7 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
   if (result.request_id.empty() || result.reply)
     late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
   else
-    late.setOpen();
+    find_late_reply(input, result.request_id, late);  // A flow may have ended already.
 }
 
 bool dispatcher::find_late_reply(const handler_input& input, std::string_view id,
@@ -125,7 +157,10 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
     throw inner_rejection{{message::Reason::MALFORMED,
                            "a different request was executed under the same Idempotency-Key"}};
   if (!is_same) return false;
-  found->getAnswer().isReply() ? out.setReply(found->getAnswer().getReply()) : out.setOpen();
+  const auto result = found->getAnswer();
+  if (result.isNone()) out.setOpen();
+  if (result.isReply()) out.setReply(result.getReply());
+  if (result.isRejection()) out.setCancelled(result.getRejection());
   return true;
 }
 
@@ -133,11 +168,13 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
 
 dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const {
   const auto* entity = environment_.find_entity(pending.getReceiver().getName().cStr());
-  if (entity == nullptr) return {};
+  if (entity == nullptr || !is_for_program(pending)) return {entity};
   return {entity, entity->find(pending.getType(), !pending.getAnswer().isNone())};
 }
 
 std::optional<message::ParkRule::Reader> dispatcher::find_park_rule(StoredMessage::Reader work) {
+  // Without its own messages, the framework could not end the flows of a parked entity.
+  if (!is_for_program(work)) return std::nullopt;
   if (!park_rules_) park_rules_.emplace(outbox_.get(section::park, ""));
   return find_rule(**park_rules_, work);
 }
@@ -145,14 +182,29 @@ std::optional<message::ParkRule::Reader> dispatcher::find_park_rule(StoredMessag
 std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
   const auto receiver = pending.getReceiver();
-  if (pending.getWantsAnswer() && !environment_.partition_of({sender.getService().cStr(), ""}, ""))
+  if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
   if (work != 0 && find_park_rule(pending)) return {};
   const auto [entity, handler] = find_target(pending);
-  const bool has_steps = entity != nullptr && !entity->steps.empty();
-  if (handler == nullptr &&
-      !(has_steps && kind_of(pending) == work_kind::answer && pending.getStep() != 0))
+  const bool is_cancellation = pending.getPurpose() == StoredMessage::Purpose::CANCELLATION;
+  if (is_cancellation &&
+      !outbox_.get(section::ticket, owner_at(receiver) + sortable_hex(pending.getTicket())))
+    return {};
+  bool needs_handler = is_for_program(pending);
+  if (entity != nullptr &&
+      (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler)) {
+    const stored_record<message::EntitySummary> summary{
+        outbox_.get(section::summary, owner_at(receiver))};
+    if (const auto step = find_unknown_step(*entity, summary->getFlow()); !step.empty())
+      return describe(receiver) + " " + unknown_step_text(step);
+    // The missing handler might have found that the reply is a failure, so only a failed flow
+    // continues without it.
+    if (kind_of(pending) == work_kind::answer && pending.getStep() != 0)
+      needs_handler &= pending.getNeedsHandler() &&
+                       summary->getFlow().getPhase() == message::Flow::Phase::RUNNING;
+  }
+  if (entity == nullptr || (handler == nullptr && needs_handler))
     return fmt::format(
         "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, restore the "
         "handler, or run `pending park {} @0x{:x}`",
@@ -164,34 +216,68 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
       return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
                          describe(receiver), unknown);
   }
-  if (has_steps) {
-    const stored_record<message::EntitySummary> summary{
-        outbox_.get(section::summary, owner_name(entity->name, text_of(receiver.getKey())))};
-    if (const auto reason = find_unknown_step(*entity, summary->getFlow()); !reason.empty())
-      return describe(receiver) + " " + reason;
-  }
   if (environment_.verdict(work) == crash_verdict::wait)
     return "a message to " + describe(receiver) + " has crashed a node, and will be retried once";
   return {};
 }
 
+/// A full partition lets the channel wait, so that its senders feel the backpressure. With several
+/// writers, no log would order the messages that are set aside.
+std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
+  auto reason = reason_to_wait(work, pending);
+  const bool has_log = !environment_.is_multi_writer();
+  if (reason.empty() && has_log && !mutant(bug::message_overtakes_aside) &&
+      outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))))
+    reason = "earlier messages to " + describe(pending.getReceiver()) + " are set aside";
+  if (reason.empty()) {
+    handle(work, pending);
+    return {};
+  }
+  if (!has_log || environment_.verdict(work) != crash_verdict::run ||
+      environment_.aside_bytes() >= environment_.limits().outbox_bytes)
+    return reason;
+  note_growth();
+  set_aside(outbox_, pending);
+  return {};
+}
+
+/// The job's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
+std::optional<std::string> dispatcher::resume_entity(std::string_view owner) {
+  const auto job_name = resume_job_name(owner);
+  const stored_message job{outbox_.get(section::job, job_name)};
+  if (!job.exists()) return std::nullopt;
+  const auto names = outbox_.names(section::aside, owner, text_of(job->getJob().getAfter()), 1);
+  if (names.empty()) {
+    note_reclaiming();
+    outbox_.erase(section::job, job_name);
+    return "";
+  }
+  const std::string bytes{*outbox_.get(section::aside, names.front())};
+  const stored_message pending{bytes};
+  const auto work = key_hash(environment_.service_name() + '/' + names.front());
+  if (auto reason = reason_to_wait(work, *pending); !reason.empty()) return reason;
+  outbox_.put(section::job, job_name, edited_copy(*job, [&](auto changed) {
+                changed.getJob().setAfter(data_of(names.front()));
+              }));
+  outbox_.erase(section::aside, names.front());
+  handle(work, *pending);
+  return "";
+}
+
 void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   if (const auto rule = find_park_rule(pending)) return park(work, pending, *rule);
   if (environment_.verdict(work) == crash_verdict::park)
-    return add_dead_letter(work, pending, crashed_twice_text);
-  if (is_failed_undo(pending))
-    return fail(work, pending, failed_outcome,
-                fmt::format("the undo of a step has failed, and the flow waits: {}",
-                            pending.getAnswer().getRejection().cStr()));
+    return runner_.add_dead_letter(work, pending, crashed_twice_text);
   const auto to = find_target(pending);
   try {
     run_message(to, pending, work);
   } catch (...) {
-    const auto cause = environment_.explain_exception(
-        to.handler != nullptr
-            ? *to.handler
-            : detail::handler_info{.request = {}, .reply = {}, .label = to.label()},
-        {});
+    const auto cause = runner_.explain_exception(to.label());
+    if (is_deliberate(cause) && is_input_of_step(pending) && !pending.getIsUndo()) {
+      environment_.count(kind_of(pending), pending, "rejected");
+      return runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending,
+                          cause.text);
+    }
     if (cause.reason != message::Reason::INTERNAL_ERROR)
       return fail(work, pending, "rejected", cause.text);
     // Only operators see a dead letter, whereas the sender may show its answer to a client.
@@ -217,11 +303,15 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool onl
       part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return std::nullopt;
   if (part == section::job) {
+    if (timer->getJob().getKind() == message::Job::Kind::RESUME_ENTITY)
+      return resume_entity(name.substr(resume_job_name("").size()));
     if (!run_job(*this, name, *timer)) return std::nullopt;
   } else if (part == section::reply) {
     note_reclaiming();
     outbox_.erase(part, name);
   } else {
+    // An approval that was set aside precedes its timeout, once this version can handle it.
+    if (resume_entity(owner_at(timer->getReceiver())) == "") return "";
     const auto work = key_hash(
         fmt::format("{}/{}/{}", environment_.service_name(), timer->getCreatedMillis(), name));
     if (auto reason = reason_to_wait(work, *timer); !reason.empty()) return reason;
@@ -232,21 +322,30 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool onl
 }
 
 void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
+  const auto key = text_of(pending.getReceiver().getKey());
+  if (pending.getPurpose() == StoredMessage::Purpose::CANCELLATION)
+    return on_cancellation({any_entity(pending.getReceiver().getName().cStr()), key, work}, pending,
+                           canceller::sender);
+  if (pending.getPurpose() == StoredMessage::Purpose::CONTINUATION)
+    return runner_.continue_flow({*to.entity, key, work}, pending,
+                                 /*is_replay=*/pending.hasFailure());
   const auto answered = pending.getAnswer();
   const auto empty_type = capnp::typeId<message::Empty>();
   const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
   // An answer handler that declares no reply type accepts any reply.
-  const bool has_reply = answered.isReply() && reply_type != empty_type;
+  const auto reply_bytes =
+      answered.isReply() ? answered.getReply() : pending.getChildFlow().getReply();
+  const bool has_reply = reply_bytes.size() > 0 && reply_type != empty_type;
   if (has_reply && reply_type != pending.getReplyType())
     throw rejected{
         fmt::format("{} expects the reply type {} for {}, but {} replied with another type",
                     to.entity->name, to.handler->reply.getShortDisplayName().cStr(),
                     to.handler->name(), describe(pending.getSender()))};
-  const auto key = text_of(pending.getReceiver().getKey());
   detail::check_entity_key(key);  // A fan-out takes the keys from rows.
-  const stored_record<capnp::AnyPointer> body{pending.getBody()};
-  const stored_record<capnp::AnyPointer> answer_reply{
-      has_reply ? record_bytes{text_of(answered.getReply())} : std::nullopt};
+  const stored_record<capnp::AnyPointer> body{
+      pending.hasBody() ? record_bytes{text_of(pending.getBody())} : std::nullopt};
+  const stored_record<capnp::AnyPointer> answer_reply{has_reply ? record_bytes{text_of(reply_bytes)}
+                                                                : std::nullopt};
   small_message_builder reply;
   detail::invocation run{
       key,
@@ -256,27 +355,50 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
       {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
        answered.isRejection() ? answered.getRejection().cStr() : "", pending.getHasInternalError(),
        pending.getIsAbandoned(), pending.getName().cStr()}};
-  const auto result = run_handler(to, {.pending = pending}, run, work);
+  const auto result =
+      runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");
   if (pending.getWantsAnswer() && (result.request_id.empty() || result.reply))
     succeed(pending, reply_type, result.reply ? *result.reply : to_bytes(reply));
 }
 
-transaction_result dispatcher::run_handler(const target& to, const handler_input& input,
-                                           detail::invocation& run, work_id work) {
-  entity_transaction transaction{environment_, outbox_, *to.entity, input, run};
-  environment_.supervise(work, to.label(), [&] { transaction.run(to.handler); });
-  auto result = transaction.commit();
-  state_bytes_ += result.state_bytes;
-  result.only_deletes ? note_reclaiming() : note_growth();
-  for (const auto& name : result.started_effects) apply_park_rules(name);
-  if (result.log_lines.empty()) return result;
-  for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
-  outbox_.put(section::log, log_token_.node, serialize<message::ChannelPosition>([&](auto token) {
-                token.setNumber(log_token_.number);
-                token.setBytes(log_token_.incarnation);
-              }));
-  return result;
+// -- Cancellations
+
+const detail::receiver_info& dispatcher::any_entity(std::string_view name) {
+  if (const auto* known = environment_.find_entity(name)) return *known;
+  missing_entity_ = std::make_unique<detail::receiver_info>();
+  missing_entity_->name = name;
+  return *missing_entity_;
+}
+
+/// After a refusal, the request stays open, and its sender waits for the reply.
+void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader pending,
+                                 canceller by) try {
+  const stored_record<message::OpenRequest> request{outbox_.get(
+      section::ticket, owner_at(pending.getReceiver()) + sortable_hex(pending.getTicket()))};
+  if (request.exists())
+    runner_.cancel_request(entity, request->getId(), "the sender has cancelled the request", by);
+} catch (const rejected&) {
+  if (!is_deliberate(rejection_from_exception())) throw;
+}
+
+bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
+                             bool abandons) {
+  detail::check_entity_key(key);
+  return runner_.fail_entity({any_entity(entity), key}, reason, abandons);
+}
+
+/// The request ends without its handler if that throws, or has crashed a node.
+void dispatcher::close_request(message::EntityAddress::Reader address, const std::string& id,
+                               std::string_view reason) {
+  const entity_run entity{any_entity(address.getName().cStr()), text_of(address.getKey()),
+                          key_hash(owner_at(address) + id)};
+  for (const auto by : {canceller::human_operator, canceller::discard}) try {
+      if (by == canceller::discard || environment_.verdict(entity.work) == crash_verdict::run)
+        return runner_.cancel_request(entity, id, reason, by);
+    } catch (...) {
+      (void)runner_.explain_exception("the handler of a cancellation");
+    }
 }
 
 // -- Outcomes
@@ -293,7 +415,7 @@ void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_v
                       std::string_view reason) {
   environment_.count(kind_of(pending), pending, outcome);
   outcome == parked_outcome ? note_reclaiming() : note_growth();
-  if (!pending.getWantsAnswer()) return add_dead_letter(work, pending, reason);
+  if (!pending.getWantsAnswer()) return runner_.add_dead_letter(work, pending, reason);
   outbox_.answer(pending, [&](auto sent) {
     sent.getAnswer().setRejection(shortened(reason));
     sent.setHasInternalError(outcome == failed_outcome);
@@ -304,28 +426,13 @@ void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_v
 
 /// A flow counts its answers and timers, so these are never dropped without a trace.
 void dispatcher::park(work_id work, StoredMessage::Reader pending, message::ParkRule::Reader rule) {
-  const bool is_awaited = pending.getWantsAnswer() || pending.getStep() != 0;
+  const bool is_awaited =
+      pending.getWantsAnswer() || pending.getStep() != 0 || pending.getTicket() != 0;
   if ((is_awaited && !mutant(bug::parked_sender_not_answered)) ||
       (!is_awaited && !rule.getDiscards()))
     return fail(work, pending, parked_outcome, "an operator has parked this work");
   environment_.count(kind_of(pending), pending, parked_outcome);
   note_reclaiming();
-}
-
-void dispatcher::add_dead_letter(work_id work, StoredMessage::Reader pending,
-                                 std::string_view reason) {
-  const auto text = shortened(reason);
-  // A replayed effect that fails again gets the same dead letter id.
-  const auto id = outbox_.add_dead_letter(
-      pending.hasEffectId() ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
-  if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
-    count_dead_timer(outbox_, pending);
-  const auto subject = pending.getNumber() == 0
-                           ? "a timer of "
-                           : "a message from " + describe(pending.getSender()) + " to ";
-  events_.push_back(fmt::format("{}{} became the dead letter {} of {}: {}", subject,
-                                describe(pending.getReceiver()), id, environment_.service_name(),
-                                text));
 }
 
 // -- Effects
@@ -340,10 +447,32 @@ void dispatcher::end_effect(std::string_view name,
   outbox_.erase_effect(name, *pending);
 }
 
+/// Suppose that node a starts a charge and crashes, and that the bank rejects the attempt of node b
+/// as a duplicate. Only a count that was committed before the first attempt tells b that the bank
+/// may have acted. Beyond two attempts, the count adds nothing.
+bool dispatcher::start_attempt(std::string_view name) {
+  const stored_message pending{outbox_.get(section::effect, name)};
+  if (!pending->getWantsAnswer() || environment_.is_multi_writer() || pending->getAttempts() > 0 ||
+      outbox_.started_attempts(name, *pending) > 1)
+    return false;
+  outbox_.count_started_attempt(name, *pending);
+  note_reclaiming();  // The effect must run in order to leave the outbox.
+  return true;
+}
+
 void dispatcher::finish_effect(message::OutboxRequest::FinishEffect::Reader result) {
   end_effect(text_of(result.getKey()), [&](StoredMessage::Reader pending) {
-    if (result.getHasCrashed()) return add_dead_letter(0, pending, crashed_twice_text);
-    if (!result.hasReply()) return fail(0, pending, "rejected", result.getFailure().cStr());
+    if (result.getHasCrashed()) return runner_.add_dead_letter(0, pending, crashed_twice_text);
+    if (!result.hasReply()) {
+      // Several writers cannot count their attempts. A dead letter has failed before its replay.
+      const bool is_in_doubt = result.getMayHaveActed() || pending.hasFailure() ||
+                               environment_.is_multi_writer() ||
+                               outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
+      const bool is_abandoned =
+          is_in_doubt && pending.getWantsAnswer() && !mutant(bug::earlier_attempt_ignored);
+      return fail(0, pending, is_abandoned ? abandoned_outcome : "rejected",
+                  result.getFailure().cStr());
+    }
     environment_.count(work_kind::effect, pending, "done");
     if (pending.getWantsAnswer())
       succeed(pending, result.getReplyType(), text_of(result.getReply()));
@@ -363,6 +492,7 @@ void dispatcher::fail_effect(message::OutboxRequest::FailEffect::Reader attempt)
                   changed.setAttempts(attempt.getAttempt());
                   changed.setFailure(shortened(attempt.getFailure().cStr()));
                   changed.setFailedMillis(records_.now_ms());
+                  changed.setRetryAtMillis(records_.now_ms() + attempt.getDelayMillis());
                 }));
   if (is_last)
     abandon_effect(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
@@ -387,20 +517,16 @@ std::size_t dispatcher::apply_park_rules(std::string_view name) {
 
 // -- Dead letters
 
-void dispatcher::run_for_operator(const target& to, StoredMessage::Reader letter) {
-  try {
-    run_message(to, letter, 0);
-  } catch (...) {
-    throw inner_rejection{
-        environment_.explain_exception({.request = {}, .reply = {}, .label = to.label()}, {})};
-  }
-}
-
 void dispatcher::replay(StoredMessage::Reader letter) {
   if (is_failed_undo(letter) || letter.hasEffectId())
     return send_again(letter, is_failed_undo(letter));
   if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
-  run_for_operator(find_target(letter), letter);
+  const auto to = find_target(letter);
+  try {
+    run_message(to, letter, 0);
+  } catch (...) {
+    throw inner_rejection{runner_.explain_exception(to.label())};
+  }
 }
 
 /// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
@@ -413,10 +539,8 @@ void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
     sent.setType(letter.getType());
     sent.setBody(letter.getBody());
     sent.setWantsAnswer(is_answer || letter.getWantsAnswer());
-    sent.setName(letter.getName());
-    sent.setStep(letter.getStep());
-    sent.setIsUndo(letter.getIsUndo());
-    sent.setAttemptsMax(letter.getAttemptsMax());
+    copy_marks(letter, sent);
+    if (is_effect) sent.setFailure(letter.getFailure());
     if (is_effect) sent.setEffectId(is_answer ? letter.getUndoEffectId() : letter.getEffectId());
   };
   const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
@@ -428,13 +552,17 @@ void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
 }
 
 void dispatcher::discard(StoredMessage::Reader letter) {
-  const auto* entity = find_target(letter).entity;
+  constexpr std::string_view reason = "an operator has discarded this work";
+  const entity_run entity{any_entity(letter.getReceiver().getName().cStr()),
+                          text_of(letter.getReceiver().getKey())};
   if (letter.getWantsAnswer()) {
-    if (!environment_.partition_of({letter.getSender().getService().cStr(), ""}, "")) return;
-    fail(0, letter, parked_outcome, "an operator has discarded this work");
-  } else if (letter.getStep() != 0 && entity != nullptr && !entity->steps.empty()) {
-    run_for_operator({entity}, letter);
+    if (outbox_.can_answer(letter)) fail(0, letter, parked_outcome, reason);
+  } else if (letter.getPurpose() == StoredMessage::Purpose::CANCELLATION) {
+    on_cancellation(entity, letter, canceller::discard);
+  } else if (letter.getStep() != 0 || letter.getTicket() != 0) {
+    runner_.skip(entity, letter, reason);
   }
+  records_.use_reserve();
 }
 
 }  // namespace understudy::entities

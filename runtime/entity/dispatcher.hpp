@@ -1,10 +1,13 @@
 #pragma once
 /// Decides the outcome of a partition's calls, messages, timers and effects during one request. The
-/// dispatcher runs each handler in an entity_transaction, and then sends the answer or stores a
+/// dispatcher runs each handler through a handler_runner, and then sends the answer or stores a
 /// dead letter. Every send gets at most one answer, because the answer is written in the same log
 /// entry that consumes the message or erases the effect.
+///
+/// A message that this version of the program cannot handle is *set aside*, with all later messages
+/// to the same entity, so that the other entities behind it in the channel continue.
 
-#include "runtime/entity/entity_transaction.hpp"
+#include "runtime/entity/handler_runner.hpp"
 #include "runtime/entity/park_rules.hpp"
 
 #include <string>
@@ -20,8 +23,8 @@ std::string scheduled_name(section part, std::string_view name);
 
 class dispatcher {
  public:
-  dispatcher(dispatch_environment& environment, record_view& records)
-      : environment_(environment), records_(records), outbox_(environment, records) {}
+  dispatcher(dispatch_environment& environment, record_view& records);
+  dispatcher(dispatcher&&) = delete;
 
   /// Executes a client's call or read, and writes the handler's reply, a LateReply or the state to
   /// `reply`. Throws `rejected` if the handler throws, or if it sends to a destination whose
@@ -31,6 +34,9 @@ class dispatcher {
   /// Returns why the message or timer `pending` cannot be handled yet, or an empty string. Unknown
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
   std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending);
+  /// Handles the next message of a channel, or sets it aside.
+  /// @returns why the whole channel must wait instead, or an empty string.
+  std::string receive(work_id work, message::StoredMessage::Reader pending);
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
@@ -44,8 +50,8 @@ class dispatcher {
   /// Handles a dead letter again, or repeats its effect or its undo. Throws `rejected` if the
   /// handler throws.
   void replay(message::StoredMessage::Reader letter);
-  /// Lets the sender or the steps that wait for a dead letter continue without it. Throws
-  /// `rejected` if the steps cannot run.
+  /// Lets the sender or the steps that wait for a dead letter continue without it. Runs no code
+  /// of the program, and so always succeeds.
   void discard(message::StoredMessage::Reader letter);
 
   /// Fails the running step of an entity for an operator, and cancels the entity's open requests.
@@ -54,7 +60,13 @@ class dispatcher {
   /// @returns false if the entity has neither an unfinished flow nor an open request.
   bool fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
                    bool abandons);
+  /// Cancels the open request `id` of the entity at `address` for an operator.
+  void close_request(message::EntityAddress::Reader address, const std::string& id,
+                     std::string_view reason);
 
+  /// Records that an attempt of the effect `name` may start once this request is committed.
+  /// @returns false if nothing had to be written.
+  bool start_attempt(std::string_view name);
   // These functions do nothing if the effect has already ended, so only the first outcome counts.
   void finish_effect(message::OutboxRequest::FinishEffect::Reader result);
   void fail_effect(message::OutboxRequest::FailEffect::Reader attempt);
@@ -72,19 +84,22 @@ class dispatcher {
   outbox& hidden_records() { return outbox_; }
   /// Returns true if the changes have reached the size at which a request should stop.
   bool is_batch_full() const {
-    return state_bytes_ + outbox_.written_bytes() >= environment_.limits().message_bytes;
+    return runner_.written_bytes() >= environment_.limits().message_bytes;
   }
   /// Returns one sentence for each dead letter that this object has stored.
-  const std::vector<std::string>& events() const { return events_; }
+  const std::vector<std::string>& events() const { return runner_.events(); }
 
  private:
   struct target {
     const detail::receiver_info* entity = nullptr;
     const detail::handler_info* handler = nullptr;  ///< Null also if only a step awaits an answer.
 
-    const char* label() const { return handler != nullptr ? handler->label : "the next step"; }
+    const char* label() const { return handler != nullptr ? handler->label : flow_function_label; }
   };
 
+  /// Reads the state of a client's open request, after cancelling it if the client asks for that.
+  void resume(const detail::receiver_info& entity, message::Invoke::Reader request,
+              message::LateReply::Builder out);
   void call(const target& to, handler_input input, capnp::MessageBuilder& reply);
   /// Writes the state of the client's request `id`. Returns false if there is no such request.
   bool find_late_reply(const handler_input& input, std::string_view id,
@@ -93,10 +108,13 @@ class dispatcher {
   std::optional<message::ParkRule::Reader> find_park_rule(message::StoredMessage::Reader work);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
   void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
-  transaction_result run_handler(const target& to, const handler_input& input,
-                                 detail::invocation& run, work_id work);
-  /// Runs `to` for a dead letter, on behalf of an operator. Throws `rejected` if that fails.
-  void run_for_operator(const target& to, message::StoredMessage::Reader letter);
+  void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
+                       handler_runner::canceller by);
+  /// Handles the oldest message that is set aside for the entity `owner`. See fire() for the
+  /// result.
+  std::optional<std::string> resume_entity(std::string_view owner);
+  /// Returns the entity type `name`, or a type without handlers and steps if this version lacks it.
+  const detail::receiver_info& any_entity(std::string_view name);
   void send_again(message::StoredMessage::Reader letter, bool is_answer);
 
   void succeed(message::StoredMessage::Reader pending, std::uint64_t type, std::string_view reply);
@@ -105,8 +123,6 @@ class dispatcher {
   void fail(work_id work, message::StoredMessage::Reader pending, std::string_view outcome,
             std::string_view reason);
   void park(work_id work, message::StoredMessage::Reader pending, message::ParkRule::Reader rule);
-  void add_dead_letter(work_id work, message::StoredMessage::Reader pending,
-                       std::string_view reason);
   /// Calls `conclude(pending)` and erases the effect `name`, if the effect is still pending.
   void end_effect(std::string_view name,
                   kj::FunctionParam<void(message::StoredMessage::Reader)> conclude);
@@ -115,11 +131,10 @@ class dispatcher {
   record_view& records_;
   outbox outbox_;
   std::optional<stored_park_rules> park_rules_;
-  log_token log_token_;
-  std::size_t state_bytes_ = 0;
+  handler_runner runner_;
+  std::unique_ptr<detail::receiver_info> missing_entity_;
   bool is_reclaiming_ = false;
   bool may_grow_ = false;
-  std::vector<std::string> events_;
 };
 
 }  // namespace understudy::entities

@@ -8,6 +8,10 @@
 #include <strings.h>
 
 #include <algorithm>
+#include <ctime>
+#include <iomanip>
+#include <optional>
+#include <sstream>
 
 namespace understudy::http {
 
@@ -54,13 +58,44 @@ const char* problem_of_request(const request& outgoing) {
   return nullptr;
 }
 
+/// Returns the seconds since the Unix epoch of a date in the form of RFC 9110, 5.6.7, or nullopt.
+std::optional<std::int64_t> parse_http_date(const std::string& text) {
+  std::tm parts{};
+  std::istringstream in{text};
+  in.imbue(std::locale::classic());
+  if (!(in >> std::get_time(&parts, "%a, %d %b %Y %H:%M:%S GMT"))) return std::nullopt;
+  return ::timegm(&parts);
+}
+
+/// Returns the delay that `Retry-After` asks for, or 0. A date counts from the server's `Date`,
+/// because the clocks may differ. The limit keeps a wrong header from stopping a flow for years.
+std::chrono::seconds requested_delay(std::map<std::string, std::string> headers,
+                                     std::int64_t now_ms) {
+  const auto& text = headers["retry-after"];
+  std::int64_t seconds = std::strtoll(text.c_str(), nullptr, 10);
+  if (const auto date = parse_http_date(text))
+    seconds = *date - parse_http_date(headers["date"]).value_or(now_ms / 1000);
+  return std::chrono::seconds{std::clamp<std::int64_t>(seconds, 0, 86'400)};
+}
+
+void normalize_headers(response& received) {
+  for (const auto& [name, value] : std::exchange(received.headers, {})) {
+    auto lowercase = name;
+    for (auto& c : lowercase)
+      if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+    auto& joined = received.headers[lowercase];
+    joined += (joined.empty() ? "" : ", ") + value;
+  }
+}
+
 }  // namespace
 
 client::client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
-               std::stop_token stop)
+               std::stop_token stop, std::int64_t now_ms)
     : transport_(std::move(transport)),
       idempotency_key_(std::move(idempotency_key)),
-      stop_(std::move(stop)) {}
+      stop_(std::move(stop)),
+      now_ms_(now_ms) {}
 
 response client::send(request outgoing) const {
   if (!has_header(outgoing, "Idempotency-Key"))
@@ -85,10 +120,12 @@ response client::send(request outgoing) const {
   if (received.body.size() > outgoing.response_bytes_max)
     throw failed("the response exceeds " + std::to_string(outgoing.response_bytes_max) +
                  " bytes; raise response_bytes_max");
-  if (received.status == 408 || received.status == 429 || received.status >= 500)
-    throw failed("status " + std::to_string(received.status) +
-                 (received.body.empty() ? "" : ": " + printable(received.body.substr(0, 200))));
-  return received;
+  normalize_headers(received);
+  if (received.status != 408 && received.status != 429 && received.status < 500) return received;
+  const auto error =
+      failed("status " + std::to_string(received.status) +
+             (received.body.empty() ? "" : ": " + printable(received.body.substr(0, 200))));
+  throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
 }
 
 response client::get(std::string url) const {

@@ -1,5 +1,6 @@
 #include "runtime/entity/entity_transaction.hpp"
 
+#include "runtime/entity/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"
@@ -13,14 +14,7 @@ namespace understudy::entities {
 
 namespace {
 
-/// An upper bound for the bytes that the hidden records add to the body of one message.
-constexpr std::size_t message_overhead_bytes = 768;
 constexpr unsigned staged_segment_words = 32;
-
-void check_limit(std::string_view subject, std::size_t bytes, std::size_t bytes_max) {
-  if (bytes > bytes_max)
-    throw rejected{fmt::format("{} {} bytes; the maximum is {}", subject, bytes, bytes_max)};
-}
 
 void check_send_name(std::string_view name) {
   if (name.size() > detail::entity_key_bytes_max || name.find('\0') != name.npos)
@@ -47,15 +41,18 @@ void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_
           "std::chrono::seconds{5}"};
   } else if (!message.is_for_effect) {
     if (message.receivers == nullptr) detail::check_entity_key(message.key);
-    if (message.attempts_max != 0 || message.due_ms != 0)
+    if (message.attempts_max != 0 || message.due_ms != 0 || message.backoff_ms_min != 0 ||
+        message.backoff_ms_max != 0)
       throw std::logic_error{
           entity.name + " limits the message " + message.type.getShortDisplayName().cStr() +
-          " to an entity, but only an effect has `attempts` and `within`: set a timer"};
+          " to an entity, but only an effect has `attempts`, `within` and `backoff`: set a timer"};
   }
 }
 
 void mark_cancelled(message::StoredMessage::Builder answer) {
-  answer.getAnswer().setRejection("the effect was cancelled");
+  answer.getAnswer().setRejection(answer.asReader().getSender().getKey().size() == 0
+                                      ? "the effect was cancelled"
+                                      : "the sender has cancelled the request");
   answer.setIsAbandoned(true);
 }
 
@@ -98,28 +95,34 @@ void entity_transaction::charge_change(std::size_t bytes) {
 
 // -- Running the handler
 
-void entity_transaction::run(const detail::handler_info* handler) {
-  handler_ = handler;
-  const bool may_write = handler == nullptr || !handler->is_read_only;
-  if (!entity_.steps.empty()) {
-    if (const auto reason = find_unknown_step(entity_, summary().getFlow());
-        !reason.empty() && may_write)
-      throw unknown_field_error{"this " + entity_.name + " " + reason};
-    steps_.emplace(entity_, summary().getFlow(), records_, static_cast<step_work&>(*this));
-    // The step of a message belongs to the sender, and matters only to its answer.
-    const auto kind = kind_of(input_.pending);
-    if (!input_.call && kind != work_kind::message)
-      steps_->on_input(input_.pending.getStep(),
-                       kind == work_kind::answer ? &run_.answer : nullptr);
-    if (!input_.call && kind == work_kind::timer && input_.pending.hasFailure())
-      steps_->on_dead_timer_resolved();
-  }
+step_runner& entity_transaction::flow() {
+  if (steps_) return *steps_;
+  const auto stored = summary().getFlow();
+  if (!input_.runs_no_code && (input_.handler == nullptr || !input_.handler->is_read_only))
+    if (const auto step = find_unknown_step(entity_, stored); !step.empty())
+      throw unknown_field_error{"this " + entity_.name + " " + unknown_step_text(step)};
+  return steps_.emplace(entity_, stored, records_, static_cast<step_work&>(*this));
+}
+
+staged_requests& entity_transaction::requests() {
+  return requests_ ? *requests_ : requests_.emplace(records_, entity_, owner(), summary());
+}
+
+void entity_transaction::run(kj::FunctionParam<void()> code) {
+  // The marks of a message belong to its sender, and matter only in the answer.
+  const auto input = input_.pending;
+  const bool is_own = input.hasReceiver() && kind_of(input) != work_kind::message;
+  if (is_own && input.getTicket() != 0) answered_note_ = note_name(owner(), input);
+  if (!entity_.steps.empty() || (is_own && input.getStep() != 0)) flow();
+  if (steps_ && is_own) steps_->on_input(input);
   request_budget{environment_.limits().handler_bytes}.run([&] {
-    if (handler != nullptr)
-      handler->run(run_);
-    else if (kind_of(input_.pending) == work_kind::timer)  // A lost timeout is no success.
-      steps_->fail("an operator has discarded a timer of the step");
-    if (steps_ && may_write) steps_->advance(run_);
+    code();
+    if (!steps_ || (input_.handler != nullptr && input_.handler->is_read_only)) return;
+    // The sender of a cancelled request waits only for the undos.
+    if (steps_->has_ended())
+      if (const auto end = steps_->outcome(); end.failure && requests().is_marked(end.request))
+        requests().close(end.request, *end.failure);
+    steps_->advance();
   });
   new_state_ = run_.state.edited_bytes();
   check_result();
@@ -131,15 +134,9 @@ capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_mes
                                            sizeof(counted_message_builder));
   staged_message staged{{std::move(message)},
                         std::make_unique<counted_message_builder>(staged_segment_words)};
-  if (staged.receivers != nullptr)
-    staged.table = staged.receivers->pin_for_fan_out();
-  else if (steps_)
-    staged.tag = steps_->on_outgoing(staged.is_timer());
+  if (staged.receivers != nullptr) staged.table = staged.receivers->pin_for_fan_out();
   if (staged.is_timer()) {
     const auto name = timer_name(owner(), staged.type.getProto().getId(), staged.name);
-    // A request that extends a step's timeout must not end the step's wait.
-    if (steps_ && staged.tag.step == 0 && !timers_.contains(name))
-      staged.tag.step = stored_message(records_.get(section::timer, name))->getStep();
     cancel_timer(name);
     timers_[name] = outgoing_.size();
   }
@@ -175,7 +172,7 @@ std::vector<std::string> entity_transaction::stored_names(section part, const st
 void entity_transaction::cancel_timer(const std::string& record_name) {
   const auto [staged, is_new] = timers_.try_emplace(record_name);
   if (is_new) other_bytes_ += record_name.size() + 2 * request_budget::change_overhead_bytes;
-  if (staged->second) outgoing_[*std::exchange(staged->second, std::nullopt)].is_cancelled = true;
+  if (staged->second) outgoing_[*std::exchange(staged->second, std::nullopt)].is_dropped = true;
 }
 
 void entity_transaction::cancel_effect(std::string_view sent, std::uint64_t step) {
@@ -187,20 +184,37 @@ void entity_transaction::cancel_effect(std::string_view sent, std::uint64_t step
     charge_change(sent.size() + (pending->getWantsAnswer() ? pending.bytes().size() : 0));
 }
 
+void entity_transaction::cancel_requests(std::uint64_t type, std::string_view name) {
+  const auto outside_steps = note_prefix(owner(), 0, 0);
+  const auto wanted = timer_name("", type, name) + '\0';
+  for (auto& note : stored_names(section::awaited, steps_ ? owner() : outside_steps + wanted))
+    if (note != answered_note_ &&
+        std::string_view{note}.substr(outside_steps.size()).starts_with(wanted)) {
+      charge_change(note.size() + 2 * records_.get(section::awaited, note)->size());
+      cancelled_requests_.insert(std::move(note));
+    }
+}
+
 void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
-                                bool is_effect_type) {
+                                detail::cancellable_sends sends) {
   check_send_name(name);
-  const auto record_name = timer_name(owner(), type.getProto().getId(), name);
+  const auto id = type.getProto().getId();
+  const auto record_name = timer_name(owner(), id, name);
   const auto effects = stored_names(section::sent, record_name + '\0');
-  if (!is_effect_type && effects.empty() && entity_.find(type.getProto().getId()) == nullptr)
+  const bool has_answer = steps_ || entity_.find(id, /*is_answer=*/true) != nullptr;
+  if (!sends.has_effects && !(sends.has_requests && has_answer) && effects.empty() &&
+      entity_.find(id) == nullptr)
     throw std::logic_error{entity_.name + " cancels " + type.getShortDisplayName().cStr() +
                            ", but does not list that type in `messages` and sends it to no effect; "
-                           "a message to an entity cannot be cancelled"};
+                           "a message to an entity cannot be cancelled unless its handler takes a "
+                           "responder and the sender lists its answer"};
   cancel_timer(record_name);
   for (const auto& each : effects) cancel_effect(each, 0);
-  if (is_effect_type)
+  if (sends.has_requests) cancel_requests(id, name);
+  if (sends.has_effects || sends.has_requests)
     for (auto& each : outgoing_)
-      each.is_cancelled |= each.is_for_effect && each.type == type && each.name == name;
+      each.is_cancelled |= (each.is_for_effect || each.may_stay_open) &&
+                           each.receivers == nullptr && each.type == type && each.name == name;
 }
 
 void entity_transaction::cancel_timers() {
@@ -208,59 +222,92 @@ void entity_transaction::cancel_timers() {
   for (const auto& name : stored_names(section::timer, owner())) cancel_timer(name);
 }
 
+// -- The work of steps
+
+void entity_transaction::claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) {
+  for (auto& each : outgoing_) {
+    if (each.is_dropped) continue;
+    const auto tag = tag_of(each.is_timer());
+    each.is_dropped = !tag;
+    each.tag = tag.value_or(step_tag{});
+    if (!each.is_timer() || each.tag.step != 0) continue;
+    const auto name = timer_name(owner(), each.type.getProto().getId(), each.name);
+    if (!tag) timers_.erase(name);
+    // A request that extends a step's timeout must not end the step's wait.
+    const stored_message replaced{records_.get(section::timer, name)};
+    each.tag = {.step = replaced->getStep(), .is_undo = replaced->getIsUndo()};
+  }
+}
+
+bool entity_transaction::has_changed_data() {
+  return run_.state.has_changes() || std::ranges::any_of(tables_, &staged_table::has_changes);
+}
+
+bool entity_transaction::awaits_answer(std::uint64_t step, std::uint32_t after) {
+  for (const auto& each : outgoing_)
+    if (each.tag.step == step && each.tag.position > after) return true;
+  const key_range notes{note_prefix(owner(), step, after + 1ull),
+                        note_prefix(owner(), step + 1, 0)};
+  return std::ranges::any_of(records_.names(section::awaited, notes, 2),
+                             [this](const std::string& name) { return name != answered_note_; });
+}
+
 bool entity_transaction::has_timer(std::uint64_t step) {
   for (const auto& each : outgoing_)
-    if (each.is_timer() && !each.is_cancelled && each.tag.step == step) return true;
+    if (each.is_timer() && !each.is_dropped && each.tag.step == step) return true;
   return std::ranges::any_of(stored_names(section::timer, owner()), [&](const std::string& name) {
     return !timers_.contains(name) &&
            stored_message(records_.get(section::timer, name))->getStep() == step;
   });
 }
 
-void entity_transaction::cancel_step(std::uint64_t step) {
+void entity_transaction::cancel_timers_of(std::uint64_t step) {
   for (const auto& [name, position] : timers_)
     if (position && outgoing_[*position].tag.step == step) cancel_timer(name);
   for (const auto& name : stored_names(section::timer, owner()))
     if (!timers_.contains(name) &&
         stored_message(records_.get(section::timer, name))->getStep() == step)
       cancel_timer(name);
+}
+
+void entity_transaction::cancel_effects_of(std::uint64_t step) {
   for (const auto& name : stored_names(section::sent, owner())) cancel_effect(name, step);
+}
+
+void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t through) {
+  if (through > 0 && awaits_answer(step, 0)) cancelled_step_ = {step, through};
+}
+
+/// An answer, a timer or finished() that starts the steps continues the work of an earlier request.
+std::string entity_transaction::served_request() {
+  const bool is_request =
+      input_.handler != nullptr && (input_.call || kind_of(input_.pending) == work_kind::message);
+  return is_request ? requests().opened_id() : requests().only_open_id();
 }
 
 // -- Open requests
 
+/// The record of a message keeps everything that its answer needs. A client's request is kept only
+/// for an operator to see, and only if it is small.
 std::string entity_transaction::open_request() {
-  if (summary().getOpenRequests() >= entity_.open_requests_max)
-    throw rejected{fmt::format("this {} has {} open requests, which is its open_requests_max",
-                               entity_.name, entity_.open_requests_max)};
-  request_id_ =
-      input_.request_id.empty() ? sortable_hex(records_.next_serial()) : input_.request_id;
-  charge_change(input_.pending.getBody().size() + 8192);  // The caller's groups take up to 5 KiB.
-  return request_id_;
-}
-
-bool entity_transaction::is_open(std::string_view id) {
-  return !id.empty() && !replies_.contains(id) &&
-         (id == request_id_ || records_.get(section::request, owner() + std::string{id}));
-}
-
-capnp::AnyPointer::Builder entity_transaction::add_reply(std::string_view id,
-                                                         capnp::StructSchema type) {
-  if (!is_open(id))
-    throw std::logic_error{entity_.name + " replies to the request " + quote_key(id) +
-                           ", which is not open; a request has one reply, so check is_open()"};
-  const stored_message open{records_.get(section::request, owner() + std::string{id})};
-  if (type.getProto().getId() !=
-      (open.exists() ? open->getReplyType() : handler_->reply.getProto().getId()))
-    throw std::logic_error{entity_.name + " replies with " + type.getShortDisplayName().cStr() +
-                           ", but the responder of the request has another type"};
-  if (const auto sender = open->getSender();
-      open->getWantsAnswer() && !environment_.partition_of({sender.getService().cStr(), ""}, ""))
-    throw unknown_field_error{describe(sender) +
-                              " awaits the reply, but this node lacks its service"};
-  charge_change(open.exists() ? open.bytes().size() : 0);
-  return replies_.try_emplace(std::string{id}, staged_segment_words)
-      .first->second.getRoot<capnp::AnyPointer>();
+  constexpr std::size_t shown_words_max = 128;
+  auto id = input_.request_id.empty() ? sortable_hex(records_.next_serial()) : input_.request_id;
+  requests().open(edited_copy(input_.pending, [&](auto open) {
+    open.setCreatedMillis(run_.now_ms);
+    open.setType(input_.handler->type());
+    open.setReplyType(input_.handler->reply.getProto().getId());
+    open.initRequest().setId(id);
+    if (!input_.call) return;
+    set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
+    open.getRequest().setCaller(input_.call->getCaller());
+    open.getRequest().getCaller();  // Also for an anonymous client.
+    open.getRequest().setFingerprint(input_.fingerprint);
+    if (run_.body.targetSize().wordCount > shown_words_max) return;
+    small_message_builder body;
+    body.getRoot<capnp::AnyPointer>().set(run_.body);
+    open.setBody(data_of(to_bytes(body)));
+  }));
+  return id;
 }
 
 // -- Tables
@@ -304,35 +351,34 @@ void entity_transaction::check_result() {
   auto total = other_bytes_ + (new_state_ ? new_state_->size() : 0);
   for (auto& each : outgoing_) total += prepare(each);
   for (const auto& each : tables_) total += each.check_changes();
-  for (auto& [id, reply] : replies_) {
-    check_limit("a late reply has", size_in_bytes(reply), limits.message_bytes);
-    total += size_in_bytes(reply);
-  }
+  if (requests_) total += requests_->check_changes();
+  const auto* handler = input_.handler;
   if (total > limits.handler_bytes)
-    check_limit("after " + (handler_ ? handler_->name() : "an answer") +
-                    ", the entity's state and its new messages have",
-                total, limits.handler_bytes);
-  if (!input_.call && handler_ != nullptr && size_in_bytes(run_.reply) > limits.message_bytes)
+    check_size("after " + (handler ? handler->name() : "a step") +
+                   ", the entity's state and its new messages have",
+               total, limits.handler_bytes);
+  if (input_.pending.hasReceiver() && handler != nullptr &&
+      size_in_bytes(run_.reply) > limits.message_bytes)
     throw rejected{
-        fmt::format("the reply to {} exceeds {} bytes", handler_->label, limits.message_bytes)};
+        fmt::format("the reply to {} exceeds {} bytes", handler->label, limits.message_bytes)};
   if (!run_.state.was_erased() || run_.state.exists()) return;
-  if (summary().getOpenRequests() + (request_id_.empty() ? 0 : 1) > replies_.size())
+  if (requests().open_count() > 0)
     throw std::logic_error{entity_.name + " calls erase() while requests are open: reply to them"};
-  if (steps_ && steps_->is_unfinished())
+  if (steps_ ? steps_->is_unfinished() : is_unfinished(summary().getFlow()))
     throw std::logic_error{entity_.name + " calls erase() before its steps have finished"};
 }
 
 /// Locates the receiver, and serializes the message. Returns the size of the resulting changes.
 std::size_t entity_transaction::prepare(staged_message& staged) {
-  if (staged.is_timer() && staged.is_cancelled) return 0;
+  if (staged.is_dropped) return 0;
   const auto limits = environment_.limits();
   staged.to = staged.is_timer() ? receiver_name{environment_.service_name(), entity_.name}
                                 : environment_.locate(staged);
   const bool has_channel = !staged.is_timer() && !staged.is_for_effect && staged.table == 0;
   if (has_channel) staged.partition = environment_.partition_of(staged.to, staged.key).value();
   if (const auto bytes = size_in_bytes(*staged.builder); bytes > limits.message_bytes)
-    check_limit(fmt::format("the message {} has", staged.type.getShortDisplayName().cStr()), bytes,
-                limits.message_bytes);
+    check_size(fmt::format("the message {} has", staged.type.getShortDisplayName().cStr()), bytes,
+               limits.message_bytes);
   staged.body = to_bytes(*staged.builder);
   // A struct that was copied from a newer state could otherwise block the channel forever.
   const stored_record<capnp::AnyPointer> body{staged.body};
@@ -350,20 +396,25 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
           staged.destination())};
   if (input_.call && staged.table != 0)
     check_room_for_fan_out(records_, staged.table, staged.body.size());
-  return staged.body.size() + 3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
-         message_overhead_bytes;
+  const std::size_t record_count = staged.tag.position != 0 || staged.may_stay_open ? 2 : 1;
+  return staged.body.size() +
+         record_count * (3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
+                         message_overhead_bytes);
 }
 
 // -- Committing
 
 transaction_result entity_transaction::commit() {
-  transaction_result result{.log_lines = std::move(log_lines_), .request_id = request_id_};
+  transaction_result result{.log_lines = std::move(log_lines_)};
+  if (steps_ && steps_->due_number() != summary().getFlow().getDueNumber())
+    result.due_number = steps_->due_number();
   const bool is_erased = !new_state_ && stored_state_ && run_.state.was_erased();
   result.state_bytes = stored_key_.size() + (new_state_ ? new_state_->size() : 0);
   result.only_deletes =
       (is_erased || std::ranges::any_of(tables_, &staged_table::has_changes)) &&
       std::ranges::none_of(tables_, &staged_table::has_edits) && outgoing_.empty() &&
-      replies_.empty() && request_id_.empty() && cancelled_effects_.empty() &&
+      !(requests_ && requests_->has_changes()) && cancelled_effects_.empty() &&
+      cancelled_requests_.empty() &&
       (!new_state_ || (stored_state_ && new_state_->size() <= stored_state_->size()));
   auto& view = records_.records();
   if (new_state_ && run_.state.was_erased())
@@ -373,6 +424,20 @@ transaction_result entity_transaction::commit() {
   else if (is_erased)
     view.erase(stored_key_);
 
+  if (!answered_note_.empty()) records_.erase(section::awaited, answered_note_);
+  commit_cancellations();
+  for (const auto& each : outgoing_) commit_message(each, result);
+  for (auto& each : tables_) each.commit();
+  if (requests_) {
+    result.request_id = requests_->opened_id();
+    result.reply = requests_->commit(steps_ ? steps_->outcome() : flow_outcome{});
+  }
+  commit_summary();
+  records_.save_serial();
+  return result;
+}
+
+void entity_transaction::commit_cancellations() {
   for (const auto& [name, position] : timers_)
     if (!position && records_.get(section::timer, name)) records_.erase(section::timer, name);
   for (const auto& name : cancelled_effects_) {
@@ -381,17 +446,10 @@ transaction_result entity_transaction::commit() {
     if (pending->getWantsAnswer()) records_.answer(*pending, mark_cancelled);
     if (!mutant(bug::cancelled_effect_kept)) records_.erase_effect(name, *pending);
   }
-  for (const auto& each : outgoing_) commit_message(each, result);
-  for (auto& each : tables_) each.commit();
-  for (auto& [id, reply] : replies_)
-    if (id == request_id_)
-      result.reply = to_bytes(reply);
-    else
-      commit_reply(id, to_bytes(reply));
-  if (!request_id_.empty() && !result.reply) commit_open_request();
-  commit_summary();
-  records_.save_serial();
-  return result;
+  for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
+  if (cancelled_step_)
+    start_cancelling_sends(records_, entity_.name, run_.key, cancelled_step_->step,
+                           cancelled_step_->position);
 }
 
 void entity_transaction::fill(const staged_message& staged,
@@ -404,19 +462,31 @@ void entity_transaction::fill(const staged_message& staged,
                                      : staged.key);
   sent.setType(type);
   sent.setBody(data_of(staged.body));
-  sent.setWantsAnswer(!staged.is_timer() &&
-                      (staged.tag.step != 0 || entity_.find(type, /*is_answer=*/true) != nullptr));
+  sent.setNeedsHandler(!staged.is_timer() && entity_.find(type, /*is_answer=*/true) != nullptr);
+  const bool is_in_step = staged.tag.position != 0;
+  sent.setWantsAnswer(is_in_step || sent.getNeedsHandler());
   if (!staged.name.empty()) sent.setName(staged.name);
   sent.setStep(staged.tag.step);
+  sent.setPosition(staged.tag.position);
   sent.setIsUndo(staged.tag.is_undo);
   sent.setAttemptsMax(staged.attempts_max);
+  sent.setBackoffMillisMin(staged.backoff_ms_min);
+  sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
+  if (is_in_step && staged.table != 0)
+    sent.setPurpose(message::StoredMessage::Purpose::END_OF_FAN_OUT);
+  if (is_in_step && staged.is_for_effect)
+    sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(),
+                                 records_.records().partition().index,
+                                 steps_->id_of_send(staged.tag, type)));
+  if (is_in_step || (staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer()))
+    await_answer(records_, sent, staged.is_for_effect);
 }
 
 void entity_transaction::commit_message(const staged_message& staged, transaction_result& result) {
   const auto write = [&](message::StoredMessage::Builder sent) { fill(staged, sent); };
+  if (staged.is_dropped) return;
   if (staged.is_timer()) {
-    if (staged.is_cancelled) return;
     records_.put(section::timer, timer_name(owner(), staged.type.getProto().getId(), staged.name),
                  serialize<message::StoredMessage>([&](auto timer) {
                    timer.setCreatedMillis(run_.now_ms);
@@ -435,68 +505,26 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
   }
 }
 
-/// The record of a message keeps everything that its answer needs. A client's request is kept only
-/// for an operator to see, and only if it is small.
-void entity_transaction::commit_open_request() {
-  constexpr std::size_t shown_words_max = 128;
-  records_.put(
-      section::request, owner() + request_id_, edited_copy(input_.pending, [&](auto open) {
-        open.setCreatedMillis(run_.now_ms);
-        open.setType(handler_->type());
-        open.setReplyType(handler_->reply.getProto().getId());
-        open.initRequest().setId(request_id_);
-        if (!input_.call) return;
-        set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
-        open.getRequest().setCaller(input_.call->getCaller());
-        open.getRequest().getCaller();  // Also for an anonymous client.
-        open.getRequest().setFingerprint(input_.fingerprint);
-        if (run_.body.targetSize().wordCount > shown_words_max) return;
-        small_message_builder body;
-        body.getRoot<capnp::AnyPointer>().set(run_.body);
-        open.setBody(data_of(to_bytes(body)));
-      }));
-}
-
-/// Replaces an open request by its answer, or by a reply that the client can fetch.
-void entity_transaction::commit_reply(const std::string& id, std::string reply) {
-  const auto name = owner() + id;
-  const std::string bytes{*records_.get(section::request, name)};
-  const stored_message open{bytes};
-  const auto set_reply = [&](message::StoredMessage::Builder out) {
-    out.getAnswer().setReply(data_of(reply));
-    out.setReplyType(open->getReplyType());
-  };
-  if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, name);
-  if (open->getWantsAnswer()) records_.answer(*open, set_reply);
-  if (!open->getRequest().hasCaller()) return;
-  records_.put(section::reply, name, serialize<message::StoredMessage>([&](auto kept) {
-                 kept.setCreatedMillis(run_.now_ms);
-                 kept.setDueMillis(run_.now_ms + environment_.limits().reply_retention_ms);
-                 kept.setType(open->getType());
-                 kept.setRequest(open->getRequest());
-                 set_reply(kept);
-               }));
-}
-
 /// Also writes an unchanged summary after a change of a row, because the commit hook learns from
 /// the summary's key which entity's watchers to notify.
 void entity_transaction::commit_summary() {
-  if (request_id_.empty() && replies_.empty() && !run_.state.was_erased() &&
+  if (!(requests_ && requests_->has_changes()) && !run_.state.was_erased() &&
       !(steps_ && steps_->has_changes()) &&
       std::ranges::none_of(tables_, &staged_table::has_changes))
     return;
   for (const auto each : summary().getTables()) open_table(each.getName());
   tables_.remove_if([](const staged_table& each) { return each.size() == 0; });
-  const auto open_count =
-      summary().getOpenRequests() + (request_id_.empty() ? 0 : 1) - replies_.size();
+  const auto open_count = requests().open_count();
   const bool is_erased = run_.state.was_erased() && !run_.state.exists();
   const bool has_flow = !is_erased && (steps_ ? !steps_->is_empty() : summary().hasFlow());
-  if (open_count == 0 && tables_.empty() && !has_flow) {
+  const bool has_cancelled = !is_erased && requests().has_cancelled();
+  if (open_count == 0 && tables_.empty() && !has_flow && !has_cancelled) {
     if (summary_->exists()) records_.erase(section::summary, owner());
     return;
   }
   records_.put(section::summary, owner(), serialize<message::EntitySummary>([&](auto out) {
                  out.setOpenRequests(static_cast<std::uint32_t>(open_count));
+                 out.setHasCancelledRequests(has_cancelled);
                  auto each = tables_.begin();
                  for (auto listed : out.initTables(static_cast<unsigned>(tables_.size()))) {
                    listed.setName(each->name());

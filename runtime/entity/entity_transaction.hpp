@@ -7,8 +7,8 @@
 /// everything, and cannot fail. A handler that throws therefore leaves no changes, even if the
 /// request runs further handlers.
 
+#include "runtime/entity/staged_requests.hpp"
 #include "runtime/entity/staged_table.hpp"
-#include "runtime/entity/step_runner.hpp"
 
 #include <list>
 #include <map>
@@ -24,6 +24,8 @@ struct handler_input {
   /// For a call with an idempotency key: the id and the fingerprint of its open request.
   std::string request_id = {};
   std::uint64_t fingerprint = 0;
+  const detail::handler_info* handler = nullptr;  ///< Null if only the flow needs the input.
+  bool runs_no_code = false;  ///< If true, the flow may have steps that this version lacks.
 };
 
 /// What the dispatcher must do after entity_transaction::commit().
@@ -33,6 +35,7 @@ struct transaction_result {
   /// If the handler has a responder: the id of the request, and the reply if there is one already.
   std::string request_id = {};
   std::optional<std::string> reply = {};
+  std::uint64_t due_number = 0;  ///< Set if a function of the flow has become due.
   std::size_t state_bytes = 0;
   bool only_deletes = false;  ///< True if the handler has deleted data, and added none.
 };
@@ -44,19 +47,23 @@ class entity_transaction final : public detail::entity_actions, private step_wor
                      const detail::receiver_info& entity, const handler_input& input,
                      detail::invocation& run);
 
-  /// Runs `handler`, and then the steps that can run. `handler` is null if only the steps need the
-  /// input: an answer without a handler, or a discarded dead letter. Propagates the handler's
-  /// exception, and throws `rejected` at a limit.
-  void run(const detail::handler_info* handler);
+  /// Runs `code`, and applies the rules of steps to what it has done. Propagates its exception, and
+  /// throws `rejected` at a limit.
+  void run(kj::FunctionParam<void()> code);
   transaction_result commit();
+  step_runner& flow();
+  staged_requests& requests();
 
   capnp::AnyPointer::Builder add_outgoing(detail::outgoing_message message) override;
-  void cancel(capnp::StructSchema type, std::string_view name, bool is_effect_type) override;
+  void cancel(capnp::StructSchema type, std::string_view name,
+              detail::cancellable_sends sends) override;
   void cancel_timers() override;
   void erase() override;
   std::string open_request() override;
-  bool is_open(std::string_view id) override;
-  capnp::AnyPointer::Builder add_reply(std::string_view id, capnp::StructSchema type) override;
+  bool is_open(std::string_view id) override { return requests().is_open(id); }
+  capnp::AnyPointer::Builder add_reply(std::string_view id, capnp::StructSchema type) override {
+    return requests().add_reply(id, type);
+  }
   detail::table_access& table(capnp::StructSchema row, std::string_view name) override;
   detail::step_control& steps() override { return *steps_; }
   principal caller() const override;
@@ -65,9 +72,10 @@ class entity_transaction final : public detail::entity_actions, private step_wor
  private:
   struct staged_message : detail::outgoing_message {
     std::unique_ptr<counted_message_builder> builder;
-    step_runner::tag tag = {};
+    step_tag tag = {};
     std::uint64_t table = 0;  ///< For a fan-out.
     bool is_cancelled = false;
+    bool is_dropped = false;  ///< Unlike a cancelled message, a dropped one has no answer.
     // Set by prepare().
     receiver_name to = {};
     std::uint32_t partition = 0;
@@ -78,8 +86,14 @@ class entity_transaction final : public detail::entity_actions, private step_wor
     std::string destination() const;
   };
 
+  void claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) override;
+  bool has_changed_data() override;
   bool has_timer(std::uint64_t step) override;
-  void cancel_step(std::uint64_t step) override;
+  bool awaits_answer(std::uint64_t step, std::uint32_t after) override;
+  void cancel_timers_of(std::uint64_t step) override;
+  void cancel_effects_of(std::uint64_t step) override;
+  void cancel_requests_of(std::uint64_t step, std::uint32_t through) override;
+  std::string served_request() override;
 
   const std::string& owner();
   message::EntitySummary::Reader summary();
@@ -89,14 +103,15 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void cancel_timer(const std::string& record_name);
   /// Cancels the effect to which `sent` refers, if it has the number `step` or `step` is 0.
   void cancel_effect(std::string_view sent, std::uint64_t step);
+  /// Cancels the requests with `type` and `name` that earlier transactions have sent.
+  void cancel_requests(std::uint64_t type, std::string_view name);
   void charge_change(std::size_t bytes);
 
   void check_result();
   std::size_t prepare(staged_message& staged);
   void fill(const staged_message& staged, message::StoredMessage::Builder sent) const;
   void commit_message(const staged_message& staged, transaction_result& result);
-  void commit_open_request();
-  void commit_reply(const std::string& id, std::string reply);
+  void commit_cancellations();
   void commit_summary();
 
   dispatch_environment& environment_;
@@ -104,7 +119,6 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   const detail::receiver_info& entity_;
   const handler_input& input_;
   detail::invocation& run_;
-  const detail::handler_info* handler_ = nullptr;
   const std::string stored_key_;
   const record_bytes stored_state_;
   std::optional<std::string> new_state_;
@@ -115,13 +129,15 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   /// The timers that the handler has set or cancelled, by the name of their record. The value is a
   /// position in `outgoing_`, or nullopt for a cancellation.
   std::map<std::string, std::optional<std::size_t>> timers_;
-  std::set<std::string> cancelled_effects_;  ///< The names of their records.
-  std::string request_id_;                   ///< Set if the handler has a responder.
-  std::map<std::string, counted_message_builder, std::less<>> replies_;
+  std::set<std::string> cancelled_effects_;   ///< The names of their records.
+  std::set<std::string> cancelled_requests_;  ///< The names of their notes.
+  std::optional<step_tag> cancelled_step_;    ///< The arguments of cancel_requests_of().
+  std::string answered_note_;  ///< The name of the note that the input answers, if any.
+  std::optional<staged_requests> requests_;
   std::list<staged_table> tables_;
   std::optional<step_runner> steps_;
   std::vector<log_line> log_lines_;
-  std::size_t other_bytes_ = 0;  ///< The size of the changes for cancellations and replies.
+  std::size_t other_bytes_ = 0;  ///< The size of the changes for cancellations.
   memory_charge charge_;
 };
 

@@ -26,9 +26,16 @@ message::Flow::Step::Reader current_step_of(message::Flow::Reader flow) {
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
   if (!is_unfinished(flow)) return {};
   for (const auto each : flow.getSteps())
-    if (!is_settled(each) && entity.find_step(each.getName().cStr()) == nullptr)
+    if (!is_settled(each) && !each.getIsGivenUp() &&
+        entity.find_step(each.getName().cStr()) == nullptr)
       return each.getName();
   return {};
+}
+
+std::string unknown_step_text(const std::string& step) {
+  return "has started the step \"" + step +
+         "\", which this version of the program lacks; finish the upgrade, restore the step, or "
+         "run `entities fail`";
 }
 
 std::string shown_step_name(const detail::receiver_info& entity, std::string_view stored_name) {

@@ -17,6 +17,8 @@ message::Flow::Step::Reader current_step_of(message::Flow::Reader flow);
 /// Returns the stored name of a step that `flow` may still have to undo and that `entity` lacks, or
 /// an empty string. This version of the program cannot continue such a flow.
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow);
+/// Explains a result of find_unknown_step(). The text follows the name of the entity.
+std::string unknown_step_text(const std::string& step);
 /// Returns the name that this version of the program gives to the step `stored_name`.
 std::string shown_step_name(const detail::receiver_info& entity, std::string_view stored_name);
 

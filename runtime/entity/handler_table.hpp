@@ -11,6 +11,11 @@
 #include <type_traits>
 #include <typeinfo>
 
+namespace understudy {
+template <class Request>
+class cancelled;
+}
+
 namespace understudy::detail {
 
 /// True if `T` is a struct that Cap'n Proto has generated, and not its Reader or Builder.
@@ -72,6 +77,17 @@ template <class Message>
 constexpr bool is_answer = requires {
   typename Message::answered_message;
 };
+
+template <class Message>
+constexpr bool is_cancellation = requires {
+  typename Message::cancelled_request;
+};
+
+/// True if the handler of `T` for `Message` takes a responder.
+template <class T, class Message>
+constexpr bool replies_later =
+    std::is_constructible_v<typename find_handler<T, typename Message::Reader>::second,
+                            invocation&>;
 
 // An `answer<M, Reply>` does not name the receiver of `M`, and send() does not know the class of
 // the sender. The two meet at the sender's state type: send() instantiates a send_record, which
@@ -160,10 +176,26 @@ void call_handler(T& receiver, invocation& run) {
   }
 }
 
+/// Returns the function for handler_info::on_cancelled.
+template <class T, class Message, class WithReceiver>
+std::function<void(invocation&)> cancellation_handler(
+    [[maybe_unused]] const WithReceiver& with_receiver) {
+  constexpr bool has_handler = find_handler<T, cancelled<Message>>::is_found;
+  static_assert(has_handler == receives<T, cancelled<Message>>,
+                "list cancelled<M> in `messages`, and handle it in a public member function void "
+                "on(understudy::cancelled<M>)");
+  if constexpr (has_handler)
+    return [with_receiver](invocation& run) {
+      with_receiver(run, [&run](T& receiver) { receiver.on(cancelled<Message>{run}); });
+    };
+  return nullptr;
+}
+
 /// Appends the handler of `T` for `Message` to `to`. `with_receiver(run, f)` must call `f(T&)`.
 template <class T, class Message, class WithReceiver>
-void add_handler(receiver_info& to, bool is_public, const WithReceiver& with_receiver) {
-  const auto make_run = [&](auto) {
+void add_handler(receiver_info& to, [[maybe_unused]] bool is_public,
+                 const WithReceiver& with_receiver) {
+  [[maybe_unused]] const auto make_run = [&](auto) {
     return [with_receiver](invocation& run) {
       with_receiver(run, [&run](T& receiver) { call_handler<Message>(receiver, run); });
     };
@@ -174,6 +206,11 @@ void add_handler(receiver_info& to, bool is_public, const WithReceiver& with_rec
                              .reply = capnp::Schema::from<typename Message::reply_type>(),
                              .is_answer = true,
                              .run = make_run(0)});
+  } else if constexpr (is_cancellation<Message>) {
+    using request = typename Message::cancelled_request;
+    static_assert(T::kind_of_receiver == receiver_kind::entity && receives<T, request> &&
+                      replies_later<T, request>,
+                  "cancelled<M> needs an entity whose handler for M takes a responder");
   } else if constexpr (!is_schema_struct<Message>) {
     static_assert(
         is_schema_struct<Message>,
@@ -184,13 +221,13 @@ void add_handler(receiver_info& to, bool is_public, const WithReceiver& with_rec
                   "the class lists a message M, but has no public member function "
                   "void on(M::Reader) or void on(M::Reader, Reply::Builder)");
     if constexpr (check_handler_shape<T, shape>())
-      to.handlers.push_back(
-          {.request = capnp::Schema::from<Message>(),
-           .reply = capnp::Schema::from<typename shape::reply>(),
-           .is_public = is_public,
-           .run = make_run(0),
-           .is_read_only = shape::is_const,
-           .has_responder = std::is_constructible_v<typename shape::second, invocation&>});
+      to.handlers.push_back({.request = capnp::Schema::from<Message>(),
+                             .reply = capnp::Schema::from<typename shape::reply>(),
+                             .is_public = is_public,
+                             .run = make_run(0),
+                             .is_read_only = shape::is_const,
+                             .has_responder = replies_later<T, Message>,
+                             .on_cancelled = cancellation_handler<T, Message>(with_receiver)});
   }
 }
 
@@ -228,5 +265,10 @@ template <class State, class Message>
 inline bool starts_effect = false;
 template <class State, class Message>
 inline const bool effect_use_registration = (starts_effect<State, Message> = true);
+/// Like starts_effect, for a send to a handler with a responder.
+template <class State, class Message>
+inline bool opens_request = false;
+template <class State, class Message>
+inline const bool request_use_registration = (opens_request<State, Message> = true);
 
 }  // namespace understudy::detail

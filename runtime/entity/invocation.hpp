@@ -41,8 +41,17 @@ struct outgoing_message {
   std::string name = {};
   std::int64_t due_ms = 0;  ///< The time of a timer. The deadline of an effect, or 0.
   std::uint32_t attempts_max = 0;
+  std::uint32_t backoff_ms_min = 0;  ///< 0 stands for the default, also in the next field.
+  std::uint32_t backoff_ms_max = 0;
   bool is_for_effect = false;
+  bool may_stay_open = false;         ///< True if the receiver's handler takes a responder.
   table_access* receivers = nullptr;  ///< For send_each(): the table whose keys are the receivers.
+};
+
+/// Tells where an entity class sends one type of message.
+struct cancellable_sends {
+  bool has_effects = false;
+  bool has_requests = false;  ///< True if a receiving handler takes a responder.
 };
 
 /// Controls the named steps of an entity. understudy::steps documents the functions.
@@ -50,6 +59,7 @@ class step_control {
  public:
   virtual void start() = 0;
   virtual void next() = 0;
+  virtual void retry() = 0;
   virtual void fail(std::string reason) = 0;
   virtual void wait() = 0;
   virtual void require(std::string_view name) = 0;
@@ -65,8 +75,7 @@ class entity_actions {
  public:
   /// Adds a message or a timer with an empty body, and returns the root of the body.
   virtual capnp::AnyPointer::Builder add_outgoing(outgoing_message message) = 0;
-  /// `is_effect_type` is true if the program sends `type` from this entity to an effect.
-  virtual void cancel(capnp::StructSchema type, std::string_view name, bool is_effect_type) = 0;
+  virtual void cancel(capnp::StructSchema type, std::string_view name, cancellable_sends sends) = 0;
   virtual void cancel_timers() = 0;
   virtual void erase() = 0;
   /// Keeps the current request open, and returns its id.
@@ -84,7 +93,8 @@ class entity_actions {
   ~entity_actions() = default;
 };
 
-/// The result of an earlier message, as an answer handler receives it.
+/// The result of an earlier message, as an answer handler receives it. For a cancellation, `name`
+/// is the request's id and `rejection` the reason.
 struct answer_input {
   std::string_view key;  ///< The key of the entity that answered.
   bool is_done = false;
@@ -115,6 +125,7 @@ class staged_state {
   /// Deletes the state. Readers of the deleted state stay valid.
   void erase();
 
+  bool has_changes() const { return is_edited_ || was_erased_; }
   /// Returns true if the new state, if there is one, does not derive from the stored state.
   bool was_erased() const { return was_erased_; }
   /// Returns the serialized new state, or nullopt if the handler has left no edited state.

@@ -1,5 +1,6 @@
 #include "runtime/entity/jobs.hpp"
 
+#include "runtime/entity/awaited_sends.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/key_scan.hpp"
@@ -71,7 +72,7 @@ class job_step {
   bool can_send() {
     if (job_.getKind() == Job::Kind::BROADCAST)
       return job_.getIsFinished() || !is_congested(records_.records().partition().index);
-    if (job_.getKind() != Job::Kind::FAN_OUT) return true;
+    if (job_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
     const auto first = next_rows(1);
     return first.empty() || open_partition_of(first.front());
   }
@@ -83,6 +84,9 @@ class job_step {
       case Job::Kind::BROADCAST: return broadcast();
       case Job::Kind::END_EFFECT: return end_effect();
       case Job::Kind::PARK_EFFECTS: return park_effects();
+      case Job::Kind::CANCEL_SENDS: return cancel_sends();
+      case Job::Kind::CLOSE_REQUESTS: return close_requests();
+      case Job::Kind::RESUME_ENTITY: break;  // The dispatcher fires this job like a timer.
     }
     continue_after(job_blocked_delay_ms);  // A newer version has started the job.
   }
@@ -142,6 +146,9 @@ class job_step {
       sent.setType(stored_.getType());
       sent.setBody(stored_.getBody());
       sent.setWantsAnswer(stored_.getWantsAnswer());
+      copy_marks(stored_, sent);
+      sent.setPurpose(StoredMessage::Purpose::WORK);
+      if (stored_.getStep() != 0) await_answer(records_, sent, /*is_effect=*/false);
     });
     job_.setSent(job_.getSent() + 1);
   }
@@ -153,7 +160,28 @@ class job_step {
     return partition && !is_congested(*partition) ? partition : std::nullopt;
   }
 
+  /// Returns true if the fan-out belongs to a step that no longer waits for it.
+  bool is_cancelled_by_step() const {
+    if (stored_.getStep() == 0) return false;
+    const stored_record<message::EntitySummary> summary{
+        records_.get(section::summary, owner_at(stored_.getSender()))};
+    for (const auto step : summary->getFlow().getSteps())
+      if (step.getNumber() == stored_.getStep())
+        return stored_.getPosition() <= step.getCancelledThrough();
+    return true;
+  }
+
+  void end_fan_out(bool is_complete) {
+    if (stored_.getStep() != 0)
+      records_.answer(stored_, [&](StoredMessage::Builder out) {
+        is_complete ? void(out.getAnswer().initReply(0))
+                    : out.getAnswer().setRejection("the fan-out was cancelled");
+      });
+    finish_table_job();
+  }
+
   void fan_out() {
+    if (is_cancelled_by_step()) return end_fan_out(false);
     const auto rows = next_rows();
     auto row = rows.begin();
     for (; row != rows.end() && !handlers_.is_batch_full(); ++row) {
@@ -162,7 +190,7 @@ class job_step {
       // The receiver makes a dead letter of a key that no entity can have.
       send(*partition, key_of(*row));
     }
-    if (row == rows.end() && rows.size() < job_step_items_max) return finish_table_job();
+    if (row == rows.end() && rows.size() < job_step_items_max) return end_fan_out(true);
     if (row != rows.begin()) job_.setAfter(data_of(*std::prev(row)));
     continue_after(0);
   }
@@ -203,6 +231,37 @@ class job_step {
     if (effects.empty()) return records_.erase(section::job, name_);
     job_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
+  }
+
+  /// Calls `visit` with the next `count_max` names of `part` that start with `prefix`.
+  void walk(section part, const std::string& prefix, std::size_t count_max,
+            kj::FunctionParam<void(const std::string&)> visit) {
+    const auto names = records_.names(part, prefix, cursor(), count_max);
+    auto each = names.begin();
+    while (each != names.end() && !handlers_.is_batch_full()) visit(*each++);
+    if (each == names.end() && names.size() < count_max) return records_.erase(section::job, name_);
+    if (each != names.begin()) job_.setAfter(data_of(*std::prev(each)));
+    continue_after(0);
+  }
+
+  void cancel_sends() {
+    const auto owner = owner_at(stored_.getSender());
+    const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
+    walk(section::awaited, owner + sortable_hex(stored_.getStep()), job_step_items_max,
+         [&](const std::string& note) {
+           if (note < end) send_cancellation(records_, note);
+         });
+  }
+
+  /// Takes few requests at a time, because each may run a handler.
+  void close_requests() {
+    walk(section::request, owner_at(stored_.getSender()), job_step_items_max / 32,
+         [&](const std::string& name) {
+           if (const stored_message request{records_.get(section::request, name)};
+               request.exists() && request->getCreatedMillis() <= stored_.getCreatedMillis())
+             handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
+                                     stored_.getFailure().cStr());
+         });
   }
 
   dispatcher& handlers_;
@@ -280,6 +339,34 @@ bool end_broadcast(outbox& records, std::string_view id) {
   return true;
 }
 
+void start_cancelling_sends(outbox& records, std::string_view entity, std::string_view key,
+                            std::uint64_t step, std::uint32_t through) {
+  put_job(records, "cancel/" + sortable_hex(step), Job::Kind::CANCEL_SENDS,
+          records.records().now_ms(), [&](auto job) {
+            set_address(job.initSender(), {records.environment().service_name(), entity}, key);
+            job.setStep(step);
+            job.setPosition(through);
+          });
+}
+
+void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
+                            const std::string& reason) {
+  put_job(records, "close/" + owner_name(entity, key), Job::Kind::CLOSE_REQUESTS,
+          records.records().now_ms(), [&](auto job) {
+            set_address(job.initSender(), {records.environment().service_name(), entity}, key);
+            job.setFailure(reason);
+          });
+}
+
+void set_aside(outbox& records, StoredMessage::Reader pending) {
+  const auto owner = owner_at(pending.getReceiver());
+  records.put(section::aside, owner + sortable_hex(records.next_serial()),
+              edited_copy(pending, [](auto) {}));
+  records.save_serial();
+  if (!records.get(section::job, resume_job_name(owner)))
+    put_job(records, resume_job_name(owner), Job::Kind::RESUME_ENTITY, records.records().now_ms());
+}
+
 void start_parking_effects(outbox& records) {
   put_job(records, "park", Job::Kind::PARK_EFFECTS, records.records().now_ms());
 }
@@ -294,6 +381,10 @@ std::string broadcast_job_name(std::string_view id) {
 
 std::string deadline_job_name(std::string_view effect) {
   return std::string{deadline_job_prefix}.append(effect);
+}
+
+std::string resume_job_name(std::string_view owner) {
+  return "resume/" + std::string{owner};
 }
 
 bool run_job(dispatcher& handlers, std::string_view name, StoredMessage::Reader job) {

@@ -12,6 +12,9 @@
 /// | cancelled/ID       | the memory of a cancelled broadcast                     |
 /// | send/ID/KEY        | the memory of an operator's message to one entity       |
 /// | effect/NAME        | the deadline of an effect                               |
+/// | cancel/STEP        | cancels the open requests that a step has sent          |
+/// | close/OWNER        | cancels an entity's open requests for an operator       |
+/// | resume/OWNER       | handles the messages that were set aside for an entity  |
 /// | park               | applies the park rules to the pending effects           |
 ///
 /// The jobs of one table run one after another: only the first has a due time. Two posts thus reach
@@ -38,11 +41,20 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
 /// Cancels a broadcast, and remembers its id for a day, so that a retry does not start it again.
 /// Returns false if the id is unknown.
 bool end_broadcast(outbox& records, std::string_view id);
+/// Cancels the requests that `step` of an entity has sent up to the position `through`.
+void start_cancelling_sends(outbox& records, std::string_view entity, std::string_view key,
+                            std::uint64_t step, std::uint32_t through);
+/// Cancels the requests that an entity holds open now.
+void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
+                            const std::string& reason);
+/// Appends `pending` to the messages that wait for its receiver alone.
+void set_aside(outbox& records, message::StoredMessage::Reader pending);
 void start_parking_effects(outbox& records);
 void set_effect_deadline(outbox& records, std::string_view effect, std::int64_t due_ms);
 
 std::string broadcast_job_name(std::string_view id);
 std::string deadline_job_name(std::string_view effect);
+std::string resume_job_name(std::string_view owner);
 
 /// Runs one step of the job `name`, which is due and whose record is `job`. Returns false, and
 /// changes nothing, if the job must wait for its receivers.

@@ -10,8 +10,6 @@
 #include <algorithm>
 #include <charconv>
 
-#include "messages/empty.capnp.h"
-
 namespace understudy::entities {
 
 namespace {
@@ -25,6 +23,24 @@ std::string sent_name(std::string_view name, message::StoredMessage::Reader effe
 }
 
 }  // namespace
+
+void check_size(std::string_view subject, std::size_t bytes, std::size_t bytes_max) {
+  if (bytes > bytes_max)
+    throw rejected{fmt::format("{} {} bytes; the maximum is {}", subject, bytes, bytes_max)};
+}
+
+void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Builder to) {
+  if (from.hasName()) to.setName(from.getName());
+  to.setStep(from.getStep());
+  to.setPosition(from.getPosition());
+  to.setIsUndo(from.getIsUndo());
+  to.setTicket(from.getTicket());
+  to.setPurpose(from.getPurpose());
+  to.setNeedsHandler(from.getNeedsHandler());
+  to.setAttemptsMax(from.getAttemptsMax());
+  to.setBackoffMillisMin(from.getBackoffMillisMin());
+  to.setBackoffMillisMax(from.getBackoffMillisMax());
+}
 
 std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name) {
   return std::string{owner}.append(sortable_hex(type)).append(name);
@@ -135,6 +151,10 @@ void outbox::send(std::string_view to_service, std::uint32_t to, const message_f
   has_sent_ = true;
 }
 
+bool outbox::can_answer(message::StoredMessage::Reader pending) const {
+  return environment_.partition_of({pending.getSender().getService().cStr(), ""}, "").has_value();
+}
+
 void outbox::answer(message::StoredMessage::Reader pending, const message_filler& set_result) {
   const auto to = pending.getSender();
   const receiver_name sender{to.getService().cStr(), to.getName().cStr()};
@@ -144,12 +164,10 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
     sent.setSender(pending.getReceiver());
     sent.setReceiver(to);
     sent.setType(pending.getType());
-    sent.setBody(pending.getBody());
-    if (pending.hasName()) sent.setName(pending.getName());
-    sent.setStep(pending.getStep());
-    sent.setIsUndo(pending.getIsUndo());
-    // The replay of a failed undo repeats the effect under its id, and with its limit.
-    sent.setAttemptsMax(pending.getAttemptsMax());
+    if (pending.getPurpose() == message::StoredMessage::Purpose::WORK)
+      sent.setBody(pending.getBody());
+    copy_marks(pending, sent);
+    // The replay of a failed undo repeats the effect under its id.
     if (pending.getIsUndo() && pending.hasEffectId()) sent.setUndoEffectId(pending.getEffectId());
     set_result(sent);
   });
@@ -161,16 +179,27 @@ std::string outbox::start_effect(const std::string& destination, const message_f
   auto bytes = next_message(section::serial, std::to_string(writer), [&](auto sent) {
     serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
     fill(sent);
-    // A replayed dead letter keeps its id.
+    // A step chooses the id itself, and a replayed dead letter keeps its id.
     if (!sent.hasEffectId())
       sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial));
   });
   auto name = destination + '/' + serial;
   const stored_message effect{bytes};
-  put(section::sent, sent_name(name, *effect), serialize<message::Empty>([](auto) {}));
+  put(section::sent, sent_name(name, *effect), serialize<message::ChannelPosition>([](auto) {}));
   if (effect->getDueMillis() != 0) set_effect_deadline(*this, name, effect->getDueMillis());
   put(section::effect, name, std::move(bytes));
   return name;
+}
+
+std::uint64_t outbox::started_attempts(std::string_view name,
+                                       message::StoredMessage::Reader pending) const {
+  return stored_position(get(section::sent, sent_name(name, pending)))->getNumber();
+}
+
+void outbox::count_started_attempt(std::string_view name, message::StoredMessage::Reader pending) {
+  put(section::sent, sent_name(name, pending), serialize<message::ChannelPosition>([&](auto count) {
+        count.setNumber(started_attempts(name, pending) + 1);
+      }));
 }
 
 void outbox::erase_effect(std::string_view name, message::StoredMessage::Reader pending) {

@@ -17,6 +17,14 @@
 
 namespace understudy::entities {
 
+/// An upper bound for the bytes that the hidden records add to the body of one message.
+inline constexpr std::size_t message_overhead_bytes = 768;
+
+/// Throws `rejected`, with a text that starts with `subject`, if `bytes` exceeds `bytes_max`.
+void check_size(std::string_view subject, std::size_t bytes, std::size_t bytes_max);
+/// Copies the fields by which a sender recognizes its send, and with which it can repeat the send.
+void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Builder to);
+
 /// Returns true if the message `sent` was sent after the message at `last`.
 ///
 /// The comparison uses the time before the number. A sender that was restored from an older backup
@@ -56,12 +64,18 @@ class outbox {
 
   /// Appends a message to the channel to partition `to` of `to_service`.
   void send(std::string_view to_service, std::uint32_t to, const message_filler& fill);
-  /// Sends the answer to `pending`, whose sender's service must be known. `set_result` writes the
+  /// Returns true if this node knows the service of the sender of `pending`.
+  bool can_answer(message::StoredMessage::Reader pending) const;
+  /// Sends the answer to `pending`, for which can_answer() must hold. `set_result` writes the
   /// outcome.
   void answer(message::StoredMessage::Reader pending, const message_filler& set_result);
   /// Stores a message for the effect `destination`, which is `SERVICE/EFFECT`.
   /// @returns the name of the effect's record.
   std::string start_effect(const std::string& destination, const message_filler& fill);
+  /// Returns how many attempts of the effect `name`, whose record is `pending`, may have started.
+  std::uint64_t started_attempts(std::string_view name,
+                                 message::StoredMessage::Reader pending) const;
+  void count_started_attempt(std::string_view name, message::StoredMessage::Reader pending);
   /// Erases the effect `name`, whose record is `pending`, with everything that refers to it.
   void erase_effect(std::string_view name, message::StoredMessage::Reader pending);
   /// Stores a copy of `failed` as the dead letter of `work`.

@@ -1,21 +1,15 @@
 #include "runtime/entity/step_runner.hpp"
 
+#include <understudy/steps.hpp>
+
 #include "runtime/mutants.hpp"
+#include "runtime/storage/state/key_hash.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
 namespace understudy::entities {
-
-std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
-  using phase = message::Flow::Phase;
-  if (flow.getPhase() != phase::RUNNING && flow.getPhase() != phase::UNDOING) return {};
-  for (const auto started : flow.getSteps())
-    if (const std::string name = started.getName();
-        std::ranges::count(entity.steps, name, &detail::step_info::name) == 0)
-      return "has started the step \"" + name +
-             "\", which this version of the program lacks; finish the upgrade, or restore the step";
-  return {};
-}
 
 void count_dead_timer(outbox& records, message::StoredMessage::Reader timer) {
   const auto entity = timer.getReceiver();
@@ -36,11 +30,20 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       work_(work),
       phase_(stored.getPhase()),
       reason_(stored.getReason()),
-      failed_step_(stored.getFailedStep()) {
+      failed_step_(stored.getFailedStep()),
+      due_(stored.getDue()),
+      due_number_(stored.getDueNumber()),
+      id_(stored.getId()),
+      since_ms_(stored.getSinceMillis()),
+      request_(stored.getRequest()),
+      is_cancelled_(stored.getIsCancelled()),
+      is_interrupted_(stored.getIsInterrupted()) {
   for (const auto each : stored.getSteps())
-    steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getAwaited(),
-                      each.getIsWaiting(), each.getHasSent(), each.getMayHaveActed(),
-                      each.getDeadTimers()});
+    steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getSent(),
+                      each.getIsWaiting(), each.getIsLeaving(), each.getMayHaveActed(),
+                      each.getDeadTimers(), each.getCancelledThrough(), each.getHasUndo(),
+                      each.getIsFinal(), each.getIsGivenUp()});
+  for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
 void step_runner::write(message::Flow::Builder out) const {
@@ -49,170 +52,413 @@ void step_runner::write(message::Flow::Builder out) const {
     out.setReason(reason_);
     out.setFailedStep(failed_step_);
   }
+  out.setDue(due_);
+  out.setDueNumber(due_number_);
+  out.setId(id_);
+  out.setSinceMillis(since_ms_);
+  out.setRequest(request_);
+  out.setIsCancelled(is_cancelled_);
+  out.setIsInterrupted(is_interrupted_);
+  auto upcoming = out.initUpcoming(static_cast<unsigned>(upcoming_.size()));
+  for (unsigned i = 0; i < upcoming.size(); ++i) upcoming.set(i, upcoming_[i]);
   for (auto each = steps_.begin();
        auto listed : out.initSteps(static_cast<unsigned>(steps_.size()))) {
     listed.setName(each->name);
     listed.setStatus(each->state);
     listed.setNumber(each->number);
-    listed.setAwaited(each->awaited);
+    listed.setSent(each->sent);
     listed.setIsWaiting(each->is_waiting);
-    listed.setHasSent(each->has_sent);
+    listed.setIsLeaving(each->is_leaving);
     listed.setMayHaveActed(each->may_have_acted);
     listed.setDeadTimers(each->dead_timers);
+    listed.setCancelledThrough(each->cancelled_through);
+    listed.setHasUndo(each->has_undo);
+    listed.setIsFinal(each->is_final);
+    listed.setIsGivenUp(each->is_given_up);
     ++each;
   }
 }
 
-// -- The handler's calls
+step_runner::started_step* step_runner::owner() {
+  const auto found = std::ranges::find(steps_, owner_, &started_step::number);
+  return found == steps_.end() || found->is_settled() || !is_unfinished() ? nullptr : &*found;
+}
+
+step_runner::started_step& step_runner::last_unsettled() {
+  return *std::find_if(steps_.rbegin(), steps_.rend(),
+                       [](const auto& each) { return !each.is_settled(); });
+}
+
+const step_runner::started_step* step_runner::final_step() const {
+  for (const auto& each : steps_)
+    if (each.is_final && each.state != status::UNDONE) return &each;
+  return nullptr;
+}
+
+bool step_runner::is_unknown(const started_step& step) const {
+  return !step.is_settled() && !step.is_given_up && entity_.find_step(step.name) == nullptr;
+}
+
+flow_outcome step_runner::outcome() const {
+  if (ended_) return *ended_;
+  return {request_, failed_step_.empty() ? std::nullopt : std::optional{reason_},
+          phase_ == phase::FAILED, final_step() != nullptr};
+}
+
+std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type) const {
+  const auto& name = std::ranges::find(steps_, tag.step, &started_step::number)->name;
+  return fmt::format("{:x}-{:x}-{}", id_,
+                     key_hash(fmt::format("{}/{}/{}", name, tag.is_undo, type)), tag.position);
+}
+
+// -- The program's calls
 
 void step_runner::start() {
   if (is_unfinished())
     throw rejected{"the steps of this " + entity_.name + " have already started"};
   phase_ = phase::RUNNING;
+  id_ = records_.next_serial();
   steps_.clear();
   reason_.clear();
   failed_step_.clear();
   owner_ = 0;
-  verdict_ = verdict::automatic;
-  has_changes_ = true;
+  is_cancelled_ = is_interrupted_ = is_late_ = false;
 }
 
 std::string step_runner::current() const {
-  return phase_ == phase::RUNNING && !steps_.empty() ? steps_.back().name : std::string{};
+  if (phase_ != phase::RUNNING || steps_.empty() || due_ != function::NONE) return {};
+  return shown_step_name(entity_, steps_.back().name);
 }
 
 void step_runner::require(std::string_view name) {
-  if (current() != name)
+  if (current() != name ||
+      (!name.empty() && steps_.back().is_leaving && owner_ != steps_.back().number))
     throw rejected{"this " + entity_.name + " is not at the step \"" + std::string{name} + '"'};
-  if (!name.empty()) owner_ = steps_.back().number;
+  if (!name.empty() && std::exchange(owner_, steps_.back().number) != steps_.back().number)
+    is_late_ = false;
 }
 
-bool step_runner::controls_running_step() {
-  if (owner_ != 0) return !current().empty() && owner_ == steps_.back().number;
-  if (current().empty()) throw rejected{"no step of this " + entity_.name + " is running"};
-  return true;
+void step_runner::refuse(const std::string& text) const {
+  if (cause_ == cause::request) throw rejected{text};
 }
 
-void step_runner::end_step(std::optional<std::string> failure) {
-  if (!controls_running_step()) return;
-  verdict_ = failure ? verdict::failure : verdict::success;
-  failure_ = std::move(failure);
+step_runner::started_step* step_runner::join_step() {
+  if (owner_ == 0 && !current().empty() && !steps_.back().is_leaving) owner_ = steps_.back().number;
+  if (owner_ == 0) refuse("no step of this " + entity_.name + " is running");
+  return is_late_ ? nullptr : owner();
+}
+
+void step_runner::next() {
+  if (join_step() == nullptr) return;
+  verdict_ = verdict::next;
+  failure_.reset();
+}
+
+void step_runner::retry() {
+  if (join_step() == nullptr) is_late_ = true;
+  verdict_ = verdict::retry;
+  failure_.reset();
 }
 
 void step_runner::wait() {
-  if (!controls_running_step()) return;
-  steps_.back().is_waiting = has_changes_ = true;
-  if (verdict_ == verdict::automatic) failure_.reset();
+  auto* step = join_step();
+  if (step == nullptr) return;
+  if (step->state == status::UNDOING)
+    throw std::logic_error{entity_.name + " calls wait() in an undo, which no request can end"};
+  step->is_waiting = true;
+  step->is_leaving = false;
+  if (verdict_ == verdict::none) failure_.reset();
 }
 
-// -- Messages and timers
-
-step_runner::started_step* step_runner::owner() {
-  const auto found = std::ranges::find(steps_, owner_, &started_step::number);
-  return found == steps_.end() || !is_unfinished() ? nullptr : &*found;
+void step_runner::fail(std::string reason) {
+  if (is_late_) {
+    if (owner() != nullptr) is_interrupted_ = false;
+    return;
+  }
+  if (owner_ == 0) {
+    if (phase_ != phase::RUNNING || steps_.empty() || due_ == function::FINISHED)
+      return refuse("no step of this " + entity_.name + " is running");
+    if (const auto* last = final_step(); last != nullptr && !mutant(bug::final_step_cancelled))
+      return refuse(
+          fmt::format("this {} cannot be cancelled, because its final step \"{}\" has started",
+                      entity_.name, shown_step_name(entity_, last->name)));
+  }
+  verdict_ = owner_ == 0 ? verdict::cancellation : verdict::failure;
+  failure_ = shortened(reason);
 }
 
-void step_runner::on_input(std::uint64_t step, const detail::answer_input* answer) {
-  owner_ = step;
-  auto* sender = owner();
-  if (sender == nullptr || answer == nullptr) return;
-  has_changes_ = true;
-  sender->awaited -= std::min(sender->awaited, 1u);
-  sender->may_have_acted |= answer->is_done || answer->is_abandoned;
-  if (!answer->is_done && sender->state == status::RUNNING) failure_ = answer->rejection;
-}
+// -- Answers and timers
 
-void step_runner::on_dead_timer_resolved() {
+void step_runner::on_input(message::StoredMessage::Reader input) {
+  cause_ = input.getAnswer().isNone()                                    ? cause::timer
+           : input.getPurpose() == message::StoredMessage::Purpose::WORK ? cause::answer
+                                                                         : cause::end_of_fan_out;
+  owner_ = input.getStep();
   auto* step = owner();
-  if (step == nullptr || step->dead_timers == 0) return;
-  --step->dead_timers;
-  has_changes_ = true;
+  is_late_ = owner_ != 0 &&
+             (step == nullptr || step->state == status::DONE || step->state == status::FAILED);
+  if (step == nullptr) return;
+  if (cause_ != cause::timer) return on_answer(*step, input);
+  if (input.hasFailure() && step->dead_timers > 0) --step->dead_timers;
 }
 
-step_runner::tag step_runner::on_outgoing(bool is_timer) {
-  auto* sender = owner();
-  if (sender == nullptr) return {};
-  if (verdict_ == verdict::automatic) failure_.reset();
-  if (is_timer) return {sender->state == status::RUNNING ? sender->number : 0};
-  ++sender->awaited;
-  sender->has_sent = has_changes_ = true;
-  return {sender->number, sender->state == status::UNDOING};
+void step_runner::on_answer(started_step& step, message::StoredMessage::Reader answer) {
+  const bool is_done = answer.getAnswer().isReply();
+  const auto child = answer.getChildFlow();
+  is_late_ |= answer.getPosition() <= step.cancelled_through;
+  if (!is_done && !is_late_) failure_ = answer.getAnswer().getRejection();
+  if (step.state == status::UNDOING) return;
+  step.may_have_acted |=
+      cause_ == cause::answer && (is_done || answer.getIsAbandoned()) && !child.getIsUndone();
+  // An undo may take back a child flow that has succeeded, but not one that the step could not
+  // stop.
+  step.is_final |= child.getIsFinal() && (!step.has_undo || step.state == status::FAILED);
+  if (step.state != status::FAILED) return;
+  is_interrupted_ &= is_done;
+  if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, 0)) return;
+  // All work has succeeded and cannot be taken back, so the cancellation counts as refused.
+  phase_ = phase::RUNNING;
+  step.state = status::RUNNING;
+  is_late_ = is_cancelled_ = is_interrupted_ = false;
+  failed_step_.clear();
+  if (step.is_waiting)
+    failure_ = reason_;  // The step has lost its timeout, and must not wait again.
+}
+
+void step_runner::skip_handler(std::string reason) {
+  if (auto* step = owner(); step != nullptr && step->state == status::UNDOING) {
+    step->is_given_up = true;
+    failure_.reset();
+  } else if (owner_ != 0) {
+    fail(std::move(reason));
+  }
+}
+
+// -- Due functions
+
+void step_runner::run_due(detail::invocation& run) {
+  cause_ = cause::due_function;
+  const auto due = std::exchange(due_, function::NONE);
+  if (due == function::FINISHED) {
+    const auto end = end_flow(run);
+    if (entity_.finish_steps) entity_.finish_steps(run, end);
+    return;
+  }
+  auto& step = last_unsettled();
+  const auto* planned = entity_.find_step(step.name);
+  owner_ = step.number;
+  if (due == function::UNDO) {
+    step.is_given_up = planned == nullptr || !planned->undo;
+    return step.is_given_up ? void() : planned->undo(run);
+  }
+  step.has_undo = planned->undo != nullptr;
+  step.is_final = planned->is_final;
+  planned->run(run);
+}
+
+void step_runner::skip_due(detail::invocation& run, std::string reason) {
+  cause_ = cause::due_function;
+  if (std::exchange(due_, function::NONE) == function::FINISHED) return void(end_flow(run));
+  owner_ = last_unsettled().number;
+  skip_handler(std::move(reason));
+}
+
+ending step_runner::end_flow(detail::invocation& run) {
+  ending end;
+  if (phase_ == phase::UNDOING)
+    end = {shown_step_name(entity_, failed_step_), reason_, is_cancelled_};
+  for (const auto& each : steps_)
+    if (each.state == status::NOT_UNDONE)
+      end.not_undone.push_back(shown_step_name(entity_, each.name));
+  phase_ = end.done() ? phase::SUCCEEDED : end.abandoned() ? phase::ABANDONED : phase::FAILED;
+  if (end.abandoned())
+    run.actions->log(fmt::format("the flow is abandoned without undoing {}: {}",
+                                 fmt::join(end.not_undone, ", "), reason_));
+  upcoming_.clear();
+  ended_ = outcome();
+  has_changes_ = true;
+  return end;
+}
+
+// -- The operator
+
+void step_runner::fail_for_operator(std::string reason, bool abandons) {
+  const auto require_abandon = [&](const started_step& step, const char* obstacle) {
+    if (!abandons)
+      throw rejected{fmt::format(
+          "the step \"{}\" of this {} {}; --abandon ends the flow without undoing that step",
+          shown_step_name(entity_, step.name), entity_.name, obstacle)};
+  };
+  if (due_ == function::FINISHED)
+    throw rejected{"this " + entity_.name +
+                   " only waits for its finished(); replay or discard its dead letter"};
+  has_changes_ = true;
+  bool was_blocked = false;
+  for (auto& each : steps_) {
+    if (!is_unknown(each)) continue;
+    if (each.has_undo) require_abandon(each, "has an undo that this version of the program lacks");
+    each.is_given_up = was_blocked = true;
+  }
+  auto& step = last_unsettled();
+  if (phase_ == phase::RUNNING) {
+    if (final_step() != nullptr) require_abandon(*final_step(), "is final, and has started");
+    failure_ = shortened(reason);
+    is_cancelled_ = true;
+    fail_step(step.sent);
+  } else if (was_blocked) {
+    // The flow can continue now.
+  } else if (step.state == status::UNDOING) {
+    require_abandon(step, "is already being undone");
+    cancel_work(step, step.sent);
+    step.state = status::NOT_UNDONE;
+    due_ = function::NONE;
+  } else {
+    cancel_work(step, step.sent);
+    if (abandons) {  // The missing answer could come from a child flow in its final step.
+      step.state = status::NOT_UNDONE;
+      step.is_final = true;
+    }
+  }
+  if (abandons || was_blocked) is_interrupted_ = false;
 }
 
 // -- Advancing
 
-void step_runner::advance(detail::invocation& run) {
-  // finished() may start the steps again.
-  constexpr unsigned transitions_max = 10'000;
-  for (unsigned count = 0; is_unfinished(); ++count) {
-    if (count == transitions_max)
-      throw std::logic_error{"the steps of " + entity_.name + " repeat without waiting"};
-    if (!(phase_ == phase::RUNNING ? advance_running(run) : advance_undoing(run))) return;
-    has_changes_ = true;
+void step_runner::advance() {
+  auto* step = owner();
+  const auto earlier = step != nullptr ? step->sent : steps_.empty() ? 0 : steps_.back().sent;
+  claim_work(step);
+  has_changes_ |= step != nullptr;
+  if (verdict_ == verdict::cancellation) {
+    is_cancelled_ = true;
+    fail_step(earlier);
+  } else if (step != nullptr && !is_late_) {
+    conclude(*step, earlier);
+  } else if (step != nullptr && (step->sent > earlier || cause_ == cause::end_of_fan_out)) {
+    work_.cancel_requests_of(step->number,
+                             step->state == status::RUNNING ? step->cancelled_through : step->sent);
   }
+  if (due_ != function::NONE ||
+      std::ranges::any_of(steps_, [this](const auto& each) { return is_unknown(each); }))
+    return;
+  if (phase_ == phase::UNDOING) choose_undo();
+  if (phase_ == phase::RUNNING && (steps_.empty() || steps_.back().state == status::DONE))
+    choose_step();
 }
 
-std::vector<detail::step_info>::const_iterator step_runner::find_in_plan(
-    const std::string& name) const {
-  return std::ranges::find(entity_.steps, name, &detail::step_info::name);
+void step_runner::claim_work(started_step* step) {
+  bool has_work = false;
+  work_.claim([&](bool is_timer) -> std::optional<step_tag> {
+    has_work = true;
+    if (is_late_ && (is_timer || verdict_ == verdict::retry)) return std::nullopt;
+    if (step == nullptr) return step_tag{};
+    return step_tag{step->number, is_timer ? 0 : ++step->sent, step->state == status::UNDOING};
+  });
+  if (has_work && verdict_ == verdict::none && mutant(bug::send_withdraws_failure))
+    failure_.reset();
+  if (verdict_ == verdict::retry && !has_work && !is_late_)
+    throw std::logic_error{entity_.name +
+                           " calls retry(), but neither sends again nor sets a timer"};
 }
 
-bool step_runner::advance_running(detail::invocation& run) {
-  auto following = entity_.steps.begin();
-  if (!steps_.empty()) {
-    auto& running = steps_.back();
-    if (verdict_ == verdict::automatic && !failure_ &&
-        (owner_ != running.number || running.awaited > 0 || running.is_waiting ||
-         (running.dead_timers > 0 && !mutant(bug::dead_timer_ends_step)) ||
-         work_.has_timer(running.number)))
-      return false;
-    work_.cancel_step(running.number);
-    verdict_ = verdict::automatic;
-    running.state = failure_ ? status::FAILED : status::DONE;
-    if (failure_) {
-      phase_ = phase::UNDOING;
-      failed_step_ = running.name;
-      reason_ = *std::exchange(failure_, std::nullopt);
-      return true;
+void step_runner::conclude(started_step& step, std::uint32_t earlier) {
+  const bool is_undo = step.state == status::UNDOING;
+  if (failure_ && is_undo)
+    throw rejected{"the undo of a step has failed, and the flow waits: " + *failure_};
+  if (failure_) return fail_step(earlier);
+  if (verdict_ == verdict::next) {
+    // One message of an undo must not cancel another, which could be the refund.
+    is_undo ? work_.cancel_timers_of(step.number) : cancel_work(step, earlier);
+    step.is_waiting = false;
+    step.is_leaving = true;
+    step.dead_timers = 0;
+  }
+  if (step.is_waiting || (step.dead_timers > 0 && !mutant(bug::dead_timer_ends_step)) ||
+      work_.awaits_answer(step.number, step.cancelled_through) || work_.has_timer(step.number))
+    return;
+  step.may_have_acted |= step.sent == 0;
+  step.state = !is_undo ? status::DONE : step.is_given_up ? status::NOT_UNDONE : status::UNDONE;
+}
+
+void step_runner::fail_step(std::uint32_t earlier) {
+  auto& step = steps_.back();
+  // Without a message, no answer tells that the step has done nothing.
+  const bool has_run = std::exchange(due_, function::NONE) == function::NONE;
+  step.may_have_acted |=
+      earlier == 0 && has_run && (cause_ != cause::due_function || work_.has_changed_data());
+  is_interrupted_ = is_cancelled_ || cause_ == cause::timer;
+  step.is_waiting |= owner_ != 0 || step.dead_timers > 0 || work_.has_timer(step.number);
+  step.state = status::FAILED;
+  cancel_work(step, earlier);
+  phase_ = phase::UNDOING;
+  failed_step_ = step.name;
+  reason_ = *std::exchange(failure_, std::nullopt);
+  since_ms_ = records_.records().now_ms();
+  has_changes_ = true;
+}
+
+/// The messages of the running code still leave, but a failed step holds no request open.
+void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
+  step.cancelled_through = earlier;
+  work_.cancel_timers_of(step.number);
+  work_.cancel_effects_of(step.number);
+  work_.cancel_requests_of(step.number, step.state == status::RUNNING ? earlier : step.sent);
+}
+
+/// A release may have changed the plan. A step that it has inserted before the flow's position is
+/// skipped, whereas a step that it has moved there is still upcoming, and runs.
+void step_runner::choose_step() {
+  if (steps_.empty()) request_ = work_.served_request();
+  const auto before = std::exchange(upcoming_, {});
+  bool is_ahead = steps_.empty();
+  for (const auto& each : entity_.steps) {
+    if (std::ranges::count(steps_, each.stored_name, &started_step::name) == 0 &&
+        (is_ahead ||
+         (std::ranges::count(before, each.stored_name) > 0 && !mutant(bug::moved_step_skipped))))
+      upcoming_.push_back(each.stored_name);
+    is_ahead = is_ahead || each.stored_name == steps_.back().name;
+  }
+  make_due(upcoming_.empty() ? function::FINISHED : function::STEP);
+  if (upcoming_.empty()) return;
+  steps_.push_back({.name = upcoming_.front(), .number = due_number_});
+  upcoming_.erase(upcoming_.begin());
+}
+
+void step_runner::choose_undo() {
+  bool is_before_final = false;
+  for (auto step = steps_.rbegin(); step != steps_.rend(); ++step) {
+    if (step->state == status::UNDOING) return;
+    if (!step->is_settled()) {
+      const bool is_pending = work_.awaits_answer(step->number, 0);
+      if (is_pending && !is_before_final && !mutant(bug::undo_overtakes_step)) return;
+      const auto* planned = entity_.find_step(step->name);
+      const bool can_undo = planned != nullptr && planned->undo;
+      const bool has_acted =
+          (step->may_have_acted || is_pending) &&
+          !(step->state == status::FAILED && mutant(bug::failed_step_not_undone));
+      has_changes_ = true;
+      if (has_acted && can_undo && !step->is_final && !is_before_final) {
+        make_due(function::UNDO);
+        *step = {.name = step->name,
+                 .state = status::UNDOING,
+                 .number = due_number_,
+                 .may_have_acted = true,
+                 .has_undo = true};
+        return;
+      }
+      step->state = has_acted && (can_undo || step->has_undo || step->is_final) ? status::NOT_UNDONE
+                                                                                : status::UNDONE;
     }
-    following = std::next(find_in_plan(running.name));
+    is_before_final |= step->is_final && step->state == status::NOT_UNDONE;
   }
-  if (following == entity_.steps.end()) {
-    finish(run, phase::SUCCEEDED);
-    return true;
-  }
-  owner_ = records_.next_serial();
-  steps_.push_back({.name = following->name, .number = owner_});
-  following->run(run);
-  return true;
+  make_due(function::FINISHED);
 }
 
-bool step_runner::advance_undoing(detail::invocation& run) {
-  const auto last = std::find_if(steps_.rbegin(), steps_.rend(),
-                                 [](const auto& each) { return each.state != status::UNDONE; });
-  if (last == steps_.rend()) {
-    finish(run, phase::FAILED);
-    return true;
-  }
-  if (last->awaited > 0 && !mutant(bug::undo_overtakes_step)) return false;
-  const auto& undo = find_in_plan(last->name)->undo;
-  const bool had_no_effect =
-      last->state == status::FAILED &&
-      ((last->has_sent && !last->may_have_acted) || mutant(bug::failed_step_not_undone));
-  if (last->state == status::UNDOING || !undo || had_no_effect) {
-    last->state = status::UNDONE;
-    return true;
-  }
-  last->state = status::UNDOING;
-  owner_ = last->number = records_.next_serial();
-  undo(run);
-  return true;
-}
-
-void step_runner::finish(detail::invocation& run, phase outcome) {
-  phase_ = outcome;
-  owner_ = 0;
-  entity_.finish_steps(run, std::string{failed_step_}, std::string{reason_});
+void step_runner::make_due(function next_function) {
+  due_ = next_function;
+  due_number_ = records_.next_serial();
+  since_ms_ = records_.records().now_ms();
+  has_changes_ = true;
 }
 
 }  // namespace understudy::entities

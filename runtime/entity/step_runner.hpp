@@ -1,15 +1,17 @@
 #pragma once
-/// Advances the named steps of one entity during one run of a handler (a saga; Garcia-Molina and
-/// Salem, 1987). <understudy/steps.hpp> has the rules for authors.
+/// The rules of named steps (a saga; Garcia-Molina and Salem, 1987), applied to one entity during
+/// one transaction. <understudy/steps.hpp> has the rules for authors.
 ///
-/// The runner owns a copy of the entity's message::Flow. Each started step has a number, which the
-/// step's messages carry to their answers. The number tells a late answer from an answer of the
-/// running step, and lets the flow count the answers that each step still awaits.
+/// The runner owns a copy of the entity's message::Flow. It never runs a step's function in the
+/// transaction of a handler. Instead, it marks the function as *due*, and handler_runner runs it in
+/// a transaction of its own, so that a function that throws takes back only its own changes.
 ///
-/// An undo waits for these answers, because effects have no order. Suppose that the step "charge"
-/// starts an effect on a, and that a timer fails the step. If the refund started at once, it could
-/// reach the bank before the charge, and the customer would lose the money.
+/// Each step has a number, which its messages carry to their answers. An undo waits for these
+/// answers, because only they tell whether the step has acted. Suppose that the step "deliver" has
+/// started a child flow, and that a timer fails the step. If the refund started at once, the child
+/// could refuse the cancellation and ship, and the shop would lose the money.
 
+#include "runtime/entity/flow_record.hpp"
 #include "runtime/entity/outbox.hpp"
 
 #include <string>
@@ -17,16 +19,43 @@
 
 namespace understudy::entities {
 
-/// What the runner needs from the handler's transaction.
+/// The mark of a step's message or timer.
+struct step_tag {
+  std::uint64_t step = 0;
+  std::uint32_t position = 0;  ///< 0 for a timer.
+  bool is_undo = false;
+};
+
+/// What the runner needs from the transaction.
 class step_work {
  public:
-  /// Returns true if a timer with the number `step` will be pending after this handler.
+  /// Marks each message and timer of the running code with `tag_of(is_timer)`, or drops it for
+  /// nullopt.
+  virtual void claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) = 0;
+  /// Returns true if the running code has changed the state or a row.
+  virtual bool has_changed_data() = 0;
+  /// Returns true if a timer of `step` will be pending after this transaction.
   virtual bool has_timer(std::uint64_t step) = 0;
-  /// Cancels the timers with the number `step`, and such effects of earlier handlers.
-  virtual void cancel_step(std::uint64_t step) = 0;
+  /// Returns true if a send of `step` beyond the position `after` will still lack its answer.
+  virtual bool awaits_answer(std::uint64_t step, std::uint32_t after) = 0;
+  virtual void cancel_timers_of(std::uint64_t step) = 0;
+  /// Cancels the effects that earlier transactions have started for `step`.
+  virtual void cancel_effects_of(std::uint64_t step) = 0;
+  /// Cancels the open requests that `step` has sent up to the position `through`.
+  virtual void cancel_requests_of(std::uint64_t step, std::uint32_t through) = 0;
+  /// Returns the id of the open request on whose behalf the running code acts, or an empty string.
+  virtual std::string served_request() = 0;
 
  protected:
   ~step_work() = default;
+};
+
+/// What the sender of a flow's request learns from the answer.
+struct flow_outcome {
+  std::string request = {};  ///< See message::Flow.request.
+  std::optional<std::string> failure = {};
+  bool is_undone = false;  ///< See message::StoredMessage::ChildFlow.
+  bool is_final = false;
 };
 
 /// Makes the step of `timer`, which has become a dead letter, wait for the operator. Otherwise the
@@ -35,78 +64,116 @@ void count_dead_timer(outbox& records, message::StoredMessage::Reader timer);
 
 class step_runner final : public detail::step_control {
  public:
-  /// The mark of a step's message or timer.
-  struct tag {
-    std::uint64_t step = 0;
-    bool is_undo = false;
-  };
-
   step_runner(const detail::receiver_info& entity, message::Flow::Reader stored, outbox& records,
               step_work& work);
 
   void start() override;
-  void next() override { end_step(std::nullopt); }
-  void fail(std::string reason) override { end_step(shortened(reason)); }
+  void next() override;
+  void retry() override;
+  void fail(std::string reason) override;
   void wait() override;
   void require(std::string_view name) override;
   std::string current() const override;
 
-  /// Makes the handler of an answer or a timer a part of the step `step`. Call before the handler.
-  void on_input(std::uint64_t step, const detail::answer_input* answer);
-  /// Records that a timer of the step that on_input() has named is no longer a dead letter.
-  void on_dead_timer_resolved();
-  /// Counts a message or a timer of the running handler, and returns its mark.
-  tag on_outgoing(bool is_timer);
-  /// Runs all steps, undos and the final callback that can run now. Call after the handler.
-  void advance(detail::invocation& run);
+  /// Makes the running code a part of the step that has sent `input`, an answer or a timer.
+  void on_input(message::StoredMessage::Reader input);
+  /// Continues without the input's handler: fails its step, or gives up that part of its undo.
+  void skip_handler(std::string reason);
+  /// Runs the function that is due. Propagates its exception.
+  void run_due(detail::invocation& run);
+  /// Continues without the function that is due: fails its step, or gives up its undo.
+  void skip_due(detail::invocation& run, std::string reason);
+  /// See dispatcher::fail_entity(). The flow must be unfinished.
+  void fail_for_operator(std::string reason, bool abandons);
+  /// Applies what the running code has done, and decides which function is due next.
+  void advance();
 
+  /// Returns the number of the function that is due, or 0.
+  std::uint64_t due_number() const { return due_ == function::NONE ? 0 : due_number_; }
+  /// Describes the flow that has ended in this transaction, or else the current flow.
+  flow_outcome outcome() const;
+  /// Returns true if a flow has ended in this transaction.
+  bool has_ended() const { return ended_.has_value(); }
   bool is_unfinished() const { return phase_ == phase::RUNNING || phase_ == phase::UNDOING; }
   /// Returns true if the flow must be stored again.
   bool has_changes() const { return has_changes_; }
   /// Returns true if the entity has never started its steps.
   bool is_empty() const { return phase_ == phase::NONE; }
+  /// Returns a text that identifies the send with `tag` in this partition, and that is the same if
+  /// the flow reaches that send again after a restore.
+  std::string id_of_send(const step_tag& tag, std::uint64_t type) const;
   void write(message::Flow::Builder out) const;
 
  private:
   using phase = message::Flow::Phase;
+  using function = message::Flow::Function;
   using status = message::Flow::Step::Status;
   /// See message::Flow::Step.
   struct started_step {
     std::string name;
     status state = status::RUNNING;
     std::uint64_t number = 0;
-    std::uint32_t awaited = 0;
+    std::uint32_t sent = 0;
     bool is_waiting = false;
-    bool has_sent = false;
+    bool is_leaving = false;
     bool may_have_acted = false;
     std::uint32_t dead_timers = 0;
+    std::uint32_t cancelled_through = 0;
+    bool has_undo = false;
+    bool is_final = false;
+    bool is_given_up = false;
+
+    bool is_settled() const { return state == status::UNDONE || state == status::NOT_UNDONE; }
   };
+  enum class cause { request, timer, answer, end_of_fan_out, due_function };
+  enum class verdict { none, next, retry, failure, cancellation };
 
   started_step* owner();
-  /// Returns true if the running code may end or hold the running step. Throws `rejected` if a
-  /// client's request finds no running step.
-  bool controls_running_step();
-  void end_step(std::optional<std::string> failure);
-  /// Each function returns false if the flow must wait for another handler.
-  bool advance_running(detail::invocation& run);
-  bool advance_undoing(detail::invocation& run);
-  void finish(detail::invocation& run, phase outcome);
-  std::vector<detail::step_info>::const_iterator find_in_plan(const std::string& name) const;
+  started_step& last_unsettled();
+  /// Returns the final step that has started and may act or have acted, or null.
+  const started_step* final_step() const;
+  bool is_unknown(const started_step& step) const;
+  /// Returns the step or undo that the running code may end or hold, or null.
+  started_step* join_step();
+  /// Rejects a request. A timer or an answer has nobody to tell, and continues.
+  void refuse(const std::string& text) const;
+  void on_answer(started_step& step, message::StoredMessage::Reader answer);
+
+  void claim_work(started_step* step);
+  /// `earlier` is the position of the step's last send before this transaction.
+  void conclude(started_step& step, std::uint32_t earlier);
+  void fail_step(std::uint32_t earlier);
+  void cancel_work(started_step& step, std::uint32_t earlier);
+  void choose_step();
+  void choose_undo();
+  void make_due(function next_function);
+  ending end_flow(detail::invocation& run);
 
   const detail::receiver_info& entity_;
   outbox& records_;
   step_work& work_;
+
   phase phase_;
   std::string reason_;
   std::string failed_step_;
   std::vector<started_step> steps_;
+  std::vector<std::string> upcoming_;
+  function due_;
+  std::uint64_t due_number_;
+  std::uint64_t id_;
+  std::int64_t since_ms_;
+  std::string request_;
+  bool is_cancelled_;
+  bool is_interrupted_;
   bool has_changes_ = false;
+  std::optional<flow_outcome> ended_;
 
+  cause cause_ = cause::request;
   std::uint64_t owner_ = 0;  ///< The number of the step to which the running code belongs, or 0.
-  /// How the running step ends when the running code returns. `automatic` depends on its work.
-  enum class verdict { automatic, success, failure } verdict_ = verdict::automatic;
-  /// The reason for verdict::failure, or the error of an answer to which the handler must react.
-  std::optional<std::string> failure_;
+  bool is_late_ = false;     ///< True if that step has ended, or has cancelled the input.
+  verdict verdict_ = verdict::none;
+  std::optional<std::string>
+      failure_;  ///< Why the step fails, unless the running code says otherwise.
 };
 
 }  // namespace understudy::entities

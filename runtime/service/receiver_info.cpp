@@ -59,6 +59,16 @@ std::string singleton_address_error(const std::string& name, std::string_view cl
 }
 
 std::string validate_parts(const receiver_info& receiver) {
+  for (const auto& step : receiver.steps) {
+    if (step.is_final && step.undo)
+      return "the final step \"" + step.name + "\" of " + receiver.name +
+             " has an undo, which would never run: remove the undo or as_final()";
+    if (step.name != step.stored_name &&
+        (step.stored_name.empty() ||
+         std::ranges::count(receiver.steps, step.stored_name, &step_info::stored_name) > 1))
+      return "the former name of the step \"" + step.name + "\" of " + receiver.name +
+             " is empty, or belongs to another step";
+  }
   const auto error = check_unique_names(receiver, "table", receiver.tables);
   return error.empty() ? check_unique_names(receiver, "step", receiver.steps) : error;
 }

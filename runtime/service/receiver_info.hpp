@@ -10,6 +10,10 @@
 #include <string_view>
 #include <vector>
 
+namespace understudy {
+struct ending;
+}
+
 namespace understudy::detail {
 
 struct invocation;
@@ -28,6 +32,8 @@ struct handler_info {
   /// The name in log messages, such as "Bid to auction of house". Valid until the process exits.
   const char* label = "";
   bool has_responder = false;  ///< True if the handler may reply later.
+  /// Runs the entity's handler for the cancellation of such a request, or is null.
+  std::function<void(invocation&)> on_cancelled = {};
 
   std::uint64_t type() const { return request.getProto().getId(); }
   /// Returns the unqualified schema name of the request, such as "Bid".
@@ -67,8 +73,8 @@ struct receiver_info {
   std::uint32_t open_requests_max = 0;  ///< The limit for one entity.
   std::vector<table_info> tables = {};
   std::vector<step_info> steps = {};
-  /// Calls the entity's `finished()` with the failed step and the reason, or with two empty texts.
-  std::function<void(invocation&, const std::string&, const std::string&)> finish_steps = {};
+  /// Calls the entity's `finished()`.
+  std::function<void(invocation&, const ending&)> finish_steps = {};
 
   /// Returns the handler for messages, or for the answers to messages, with the Cap'n Proto type id
   /// `type`. Returns null if there is no such handler.

@@ -48,6 +48,12 @@ class alone {
     return call_result<detail::reply_of<T, Request>>{harness_.call(
         capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader(), caller_)};
   }
+  /// Cancels `call` as its client would, if the request is still open.
+  /// @returns false if the entity refuses.
+  template <class Reply>
+  bool cancel(const call_result<Reply>& call) {
+    return harness_.cancel(call.state());
+  }
   /// Makes all further calls come from the caller `name` in `groups`, as in
   /// `as("ann").call<Bid>()`.
   alone& as(std::string name, std::vector<std::string> groups = {}) {

@@ -24,6 +24,9 @@ class probed {
   typename Message::Reader request() const { return message_->body().template getAs<Message>(); }
   /// Returns the value that effect::id() has for this message.
   const std::string& id() const { return message_->id(); }
+  /// Returns true if the entity in `alone` has cancelled this request to a handler with a
+  /// responder. The entity has then received an abandoned answer, and a later response is dropped.
+  bool cancelled() const { return message_->is_cancelled; }
   /// Accepts the message with the reply that `fill(Reply::Builder)` writes. In `alone`, the sender
   /// handles the response before this function returns.
   /// @throws std::logic_error if the message already has a response.

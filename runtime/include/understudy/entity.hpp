@@ -58,7 +58,21 @@ inline std::int64_t time_after(std::int64_t now_ms,
   return now_ms + static_cast<std::int64_t>(std::clamp(delay.count(), 0.0, 1e15));
 }
 
+/// @internal Returns `delay` in whole milliseconds, up to about 49 days.
+inline std::uint32_t delay_ms(std::chrono::duration<double, std::milli> delay) {
+  return static_cast<std::uint32_t>(std::clamp(delay.count(), 0.0, double{UINT32_MAX}));
+}
+
 }  // namespace detail
+
+/// The delays between the attempts of an effect. Each delay is twice the previous one, less a
+/// jitter of up to a quarter.
+struct backoff_range {
+  /// The delay after the first attempt. 0 means 100 ms.
+  std::chrono::duration<double, std::milli> first = {};
+  /// The longest delay, unless `first` is longer. 0 means one minute.
+  std::chrono::duration<double, std::milli> longest = {};
+};
 
 /// The options of entity::send().
 struct send_options {
@@ -69,10 +83,33 @@ struct send_options {
   std::uint32_t attempts = 0;
   /// Only for an effect: the time after which the effect is abandoned. 0 means no limit.
   std::chrono::duration<double, std::milli> within = {};
+  /// Only for an effect: the delays between attempts, as in `.backoff = {1s, 5min}`.
+  backoff_range backoff = {};
 };
 
-/// The result of a message that an entity has sent. The answer of an entity is done or rejected,
-/// never unknown. An effect can also be abandoned.
+/// Tells an entity that an open request of the type `Request` was cancelled. List the type in
+/// `messages`, and handle it in `void on(cancelled<Request>)`. The request ends when the handler
+/// returns, unless the handler replies, or refuses by throwing `rejected`. The request of a flow
+/// ends after the undos.
+template <class Request>
+class cancelled {
+ public:
+  /// The type of the request.
+  using cancelled_request = Request;
+
+  /// @internal Wraps the cancellation that `run` delivers.
+  explicit cancelled(const detail::invocation& run) : run_(&run) {}
+
+  /// Returns the responder::id() of the request.
+  std::string id() const { return std::string{run_->answer.name}; }
+  /// Returns who has cancelled the request, or the reason that an operator has given.
+  std::string reason() const { return std::string{run_->answer.rejection}; }
+
+ private:
+  const detail::invocation* run_;
+};
+
+/// The result of a message that an entity has sent: done, rejected or abandoned.
 ///
 /// An entity that lists `answer<Message>` in `messages` receives one answer for each `Message` that
 /// the entity sends. `Reply` is the reply type of the receiver's handler, and can be omitted if the
@@ -89,10 +126,12 @@ class answer {
   explicit answer(const detail::invocation& run) : run_(&run) {}
 
   /// Returns true if the receiver has handled the message. Otherwise the message is abandoned(), or
-  /// was rejected and has changed nothing.
+  /// was rejected and has changed nothing. A flow that has failed and undone itself counts as
+  /// rejected.
   bool done() const { return run_->answer.is_done; }
-  /// Returns true if the effect has reached its limit, or was cancelled or parked. The outside
-  /// system may have acted, or may still act.
+  /// Returns true if the work has not succeeded, but may have acted or may still act: a request or
+  /// an effect was cancelled, an effect has reached its limit or was rejected after an earlier
+  /// attempt, or a flow is abandoned.
   bool abandoned() const { return run_->answer.is_abandoned; }
   /// Returns send_options::name of the message.
   std::string name() const { return std::string{run_->answer.name}; }
@@ -101,7 +140,7 @@ class answer {
   bool has_internal_error() const { return run_->answer.has_internal_error; }
   /// Returns the message that was sent.
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
-  /// Returns the receiver's reply, or the default values of `Reply` if the message was rejected.
+  /// Returns the receiver's reply, also from a failed flow, or else the default values of `Reply`.
   typename Reply::Reader reply() const { return run_->answer.reply.template getAs<Reply>(); }
   /// Returns why the message is not done, or an empty string if the message was handled.
   std::string error_message() const { return std::string{run_->answer.rejection}; }
@@ -202,14 +241,16 @@ class entity {
   }
 
   /// Replies to the open request whose responder::id() is `id`, once this handler's changes are
-  /// committed. The handler fails if the request is not open, or has another reply type.
+  /// committed. The reply to a cancelled request is dropped. Otherwise the handler fails if the
+  /// request is not open, or has another reply type.
   /// @returns the Builder of the reply, which is valid until the handler returns. The serialized
   ///   reply may have at most 1 MiB.
   template <class Reply>
   typename Reply::Builder reply(text_view id) {
     return run_->actions->add_reply(id, capnp::Schema::from<Reply>()).template initAs<Reply>();
   }
-  /// Returns true if this entity has not replied to the request `id` yet.
+  /// Returns true if this entity has not replied to the request `id` yet, and no cancellation has
+  /// ended it.
   bool is_open(text_view id) const { return run_->actions->is_open(id); }
 
   /// Sends a message to an entity or an effect, once this handler's changes are committed. The
@@ -257,12 +298,15 @@ class entity {
   typename Message::Builder timer(std::chrono::duration<Count, Unit> delay, std::string name = {}) {
     return timer<Message>(detail::time_after(now_ms(), delay), std::move(name));
   }
-  /// Cancels this entity's timer and its pending effects with the message type `Message` and
-  /// `name`, if there are any. The answer of a cancelled effect is answer::abandoned().
+  /// Cancels this entity's timer, its pending effects and the open requests that it has sent with
+  /// the message type `Message` and `name`, if there are any. Their answer is answer::abandoned(),
+  /// unless the reply is faster or the receiver refuses. To cancel a request outside a step, the
+  /// entity must list its answer.
   template <class Message>
   void cancel(text_view name = {}) {
-    run_->actions->cancel(capnp::Schema::from<Message>(), name,
-                          detail::starts_effect<State, Message>);
+    run_->actions->cancel(
+        capnp::Schema::from<Message>(), name,
+        {detail::starts_effect<State, Message>, detail::opens_request<State, Message>});
   }
   /// Cancels all timers of this entity.
   void cancel_timers() { run_->actions->cancel_timers(); }
@@ -286,6 +330,8 @@ class entity {
       (void)&detail::message_use_registration<typename To::state_type>;
     else
       (void)&detail::effect_use_registration<State, Message>;
+    if constexpr (detail::replies_later<To, Message>)
+      (void)&detail::request_use_registration<State, Message>;
     return run_->actions->add_outgoing(
         {.receiver_class = typeid(To).name(),
          .key = to.key(),
@@ -293,7 +339,10 @@ class entity {
          .name = options.name,
          .due_ms = options.within.count() == 0 ? 0 : detail::time_after(now_ms(), options.within),
          .attempts_max = options.attempts,
+         .backoff_ms_min = detail::delay_ms(options.backoff.first),
+         .backoff_ms_max = detail::delay_ms(options.backoff.longest),
          .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect,
+         .may_stay_open = detail::replies_later<To, Message>,
          .receivers = receivers});
   }
 
@@ -304,9 +353,10 @@ class entity {
 ///
 /// A subclass lists its message types in `messages`, and has one public handler for each type:
 /// `void on(M::Reader)` or `void on(M::Reader, Reply::Builder)`. Each attempt runs on a thread of
-/// its own, after the sender's change is committed. If the handler throws `rejected`, the message
-/// has failed for good. After any other exception, the framework retries with exponential backoff,
-/// from 100 ms up to one minute, until a limit of the send_options is reached.
+/// its own, after the sender's change is committed. By throwing `rejected`, the handler states that
+/// this attempt has done nothing, and that no further attempt would succeed. After any other
+/// exception, the framework retries with exponential backoff until a limit of the send_options is
+/// reached. Throw `retry_after` to ask for a longer delay.
 ///
 /// An effect runs at least once, and messages are handled in any order. Two attempts can overlap
 /// after a failover, so pass id() to the other system as an idempotency key.
@@ -334,7 +384,7 @@ class effect {
   std::stop_token stop_token() const { return run_->stop; }
   /// Returns an HTTP client that sends id() as the `Idempotency-Key`, and that observes
   /// stop_token(), as in `http().post(url, json)`.
-  understudy::http::client http() const { return {run_->http, id(), run_->stop}; }
+  understudy::http::client http() const { return {run_->http, id(), run_->stop, run_->now_ms}; }
 
  private:
   friend struct detail::receiver_access;

@@ -3,7 +3,8 @@
 ///
 /// @code
 ///   const auto response = http().post("https://pay.example.com/charges", json);
-///   if (!response.ok()) throw understudy::rejected{response.body};
+///   if (response.status == 402) throw understudy::rejected{response.body};
+///   if (!response.ok()) throw std::runtime_error{response.body};
 /// @endcode
 ///
 /// A failure that a later attempt may not meet throws std::runtime_error, so that the effect is
@@ -11,14 +12,27 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 
 namespace understudy {
 
 class http_transport;
+
+/// Fails the attempt of an effect, and delays the next attempt, also across a failover.
+struct retry_after : std::runtime_error {
+  /// Asks for a delay of at least `length`. `text` describes the failure.
+  explicit retry_after(std::chrono::duration<double, std::milli> length,
+                       const std::string& text = "the effect has asked for a delay")
+      : std::runtime_error(text), delay(length) {}
+
+  /// The shortest time until the next attempt.
+  std::chrono::duration<double, std::milli> delay;
+};
 
 namespace http {
 
@@ -47,6 +61,8 @@ struct response {
   int status = 200;
   /// The complete body.
   std::string body = {};
+  /// The headers, by their names in lowercase. Commas separate the values of a repeated header.
+  std::map<std::string, std::string> headers = {};
 
   /// Returns true if the status is between 200 and 299.
   bool ok() const { return status >= 200 && status < 300; }
@@ -57,14 +73,16 @@ struct response {
 class client {
  public:
   /// @internal Creates a client that sends `idempotency_key` with each request, and that gives up
-  ///   once `stop` is requested. With a null `transport`, every request fails.
+  ///   once `stop` is requested. With a null `transport`, every request fails. `now_ms` is the time
+  ///   since the Unix epoch.
   client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
-         std::stop_token stop);
+         std::stop_token stop, std::int64_t now_ms = 0);
 
   /// Sends `outgoing` with the effect's id as `Idempotency-Key`, and waits for the response.
   /// @returns any response whose status is not 408, 429 or 5xx.
   /// @throws std::runtime_error for those statuses, a network error, a timeout, a response that is
   ///   too large, and a stop request. The service may have executed the request nevertheless.
+  /// @throws retry_after instead, with at most a day, if such a response has a `Retry-After`.
   /// @throws rejected if the URL, the method, a header or the timeout is invalid. Nothing was sent.
   response send(request outgoing) const;
   /// Like send(), for a GET of `url`.
@@ -76,6 +94,7 @@ class client {
   std::shared_ptr<http_transport> transport_;
   std::string idempotency_key_;
   std::stop_token stop_;
+  std::int64_t now_ms_;
 };
 
 }  // namespace http

@@ -22,6 +22,7 @@
 
 #include <array>
 #include <string>
+#include <vector>
 
 namespace understudy {
 
@@ -31,24 +32,30 @@ struct ending {
   std::string step;
   /// The argument of steps::fail(), or the error of the answer that has failed the step.
   std::string reason;
+  /// True if the failure came from outside the step: from the caller, an operator, or fail() in a
+  /// handler that is no part of the step.
+  bool is_cancelled = false;
+  /// The steps that may have acted and were not undone, in the order in which they ran.
+  std::vector<std::string> not_undone = {};
 
-  /// Returns true if all steps have succeeded. Otherwise all started steps have been undone.
+  /// Returns true if all steps have succeeded.
   bool done() const { return step.empty(); }
+  /// Returns true if the flow has failed without undoing everything, because a final step may have
+  /// acted or an operator has given up an undo. A person must then look at `not_undone`.
+  bool abandoned() const { return !not_undone.empty(); }
 };
 
 /// The base class of an entity `Derived` that runs the steps of `Derived::plan()` one after
-/// another.
+/// another. docs/write/flows.md explains the rules:
 ///
-/// A step's function runs once, at the end of an ordinary handler. The messages and timers that the
-/// function starts belong to the step, as do those that their handlers start. The step succeeds
-/// once all its messages are done and all its timers have fired, and fails if a message is not
-/// done. The entity needs an `answer<M>` handler only to read a reply, or to prevent that failure
-/// by next(), wait(), a timer or another send. Leaving a step cancels its timers and effects.
-///
-/// After a failure, the started steps are undone in reverse order. Each undo first waits for the
-/// answers of its step, and ends when its own messages are done. The failed step is undone too,
-/// unless all its messages were rejected. A message of an undo that is not done becomes a dead
-/// letter, and the flow waits for an operator.
+/// 1. A step owns the messages, fan-outs and timers that its function starts, and those that their
+///    handlers start. It succeeds once all its messages are done and all its timers have fired.
+/// 2. A step fails if its code calls fail() or throws `rejected`, or if a message is not done and
+///    the answer's handler calls none of next(), retry() and wait().
+/// 3. Leaving a step cancels its timers, effects and open requests.
+/// 4. After a failure, each step that may have acted is undone, in reverse order. An undo works
+/// like
+///    a step, but its failure is a dead letter, for which the flow waits.
 template <class Derived, class State>
 class steps : public entity<State> {
  public:
@@ -81,14 +88,10 @@ class steps : public entity<State> {
   /// @internal Adds the plan to `info`.
   static void describe_steps(detail::receiver_info& info) {
     const auto in_entity = [](auto function) {
-      return [function](detail::invocation& run, const auto&... texts) {
+      return [function](detail::invocation& run, const auto&... end) {
         Derived receiver;
         detail::receiver_access::attach<entity<State>>(receiver, run);
-        // clang checks both branches before it knows `texts`, so the type of `function` decides.
-        if constexpr (std::is_invocable_v<decltype(function), Derived&>)
-          (receiver.*function)(texts...);
-        else
-          (receiver.*function)(ending{texts...});
+        (receiver.*function)(end...);
       };
     };
     for (const step& each : Derived::plan()) {
@@ -103,13 +106,19 @@ class steps : public entity<State> {
   /// Starts the first step when the handler returns.
   /// @throws rejected if earlier steps of this entity have not finished.
   void start_steps() { control().start(); }
-  /// Ends the running step with success when the handler returns. Does nothing in the handler of a
-  /// late answer, whose step has ended.
-  /// @throws rejected if no step is running.
+  /// Leaves the running step, and cancels its timers and its earlier work. The step succeeds once
+  /// the messages of this handler are done. Does nothing in a late handler, whose step has ended.
+  /// @throws rejected in the handler of a request or a message, if no step is running.
   void next() { control().next(); }
-  /// Ends the running step with a failure when the handler returns. Otherwise like next().
+  /// Withdraws the failure of an answer. The handler must send again or set a timer, and the step
+  /// continues with that work. If the step has already ended, the work is dropped.
+  void retry() { control().retry(); }
+  /// Fails the running step when the handler returns. In a handler that is no part of the step, the
+  /// call is a cancellation, which a final step refuses.
+  /// @throws rejected in the handler of a request or a message, if no step is running or the
+  /// cancellation is refused.
   void fail(std::string reason) { control().fail(std::move(reason)); }
-  /// Keeps the running step from succeeding by itself, so that it waits for next() or fail().
+  /// Keeps the running step from ending by itself, so that it waits for next() or fail().
   void wait() { control().wait(); }
   /// Makes the running handler a part of the step `name`.
   /// @throws rejected unless that step is running.

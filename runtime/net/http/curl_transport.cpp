@@ -41,6 +41,7 @@ class curl_library {
   UNDERSTUDY_CURL(easy_init);
   UNDERSTUDY_CURL(easy_setopt);
   UNDERSTUDY_CURL(easy_getinfo);
+  UNDERSTUDY_CURL(easy_nextheader);
   UNDERSTUDY_CURL(easy_strerror);
   UNDERSTUDY_CURL(easy_cleanup);
   UNDERSTUDY_CURL(slist_append);
@@ -144,6 +145,8 @@ class curl_transfer {
     set(CURLOPT_ERRORBUFFER, error_.data());
     set(CURLOPT_WRITEFUNCTION, &on_body);
     set(CURLOPT_WRITEDATA, this);
+    set(CURLOPT_HEADERFUNCTION, &on_header);
+    set(CURLOPT_HEADERDATA, this);
     // Parsing the bundle of all roots is slow. From a directory, OpenSSL reads only one root.
     const char* directory = nullptr;
     if (curl_.easy_getinfo(easy_.get(), CURLINFO_CAPATH, &directory) == CURLE_OK &&
@@ -165,6 +168,12 @@ class curl_transfer {
     return 0;
   }
 
+  /// Ends the transfer once the headers exceed their limit, because libcurl keeps all of them.
+  static std::size_t on_header(char*, std::size_t, std::size_t size, void* self) {
+    constexpr std::size_t header_bytes_max = 64u << 10;
+    return (static_cast<curl_transfer*>(self)->header_bytes_ += size) > header_bytes_max ? 0 : size;
+  }
+
   bool is_too_large() const { return body_.size() > request_.response_bytes_max; }
 
   http::response take_response() {
@@ -176,12 +185,19 @@ class curl_transfer {
     if (code != CURLE_OK && !is_too_large()) throw std::runtime_error{cause};
     long status = 0;
     curl_.easy_getinfo(easy_.get(), CURLINFO_RESPONSE_CODE, &status);
-    return {static_cast<int>(status), std::move(body_)};
+    http::response received{static_cast<int>(status), std::move(body_)};
+    for (curl_header* each = nullptr;
+         (each = curl_.easy_nextheader(easy_.get(), CURLH_HEADER, -1, each));) {
+      auto& joined = received.headers[each->name];
+      joined.append(joined.empty() ? "" : ", ").append(each->value);
+    }
+    return received;
   }
 
   const curl_library& curl_;
   const http::request& request_;
   std::string body_;
+  std::size_t header_bytes_ = 0;
   std::array<char, CURL_ERROR_SIZE> error_{};
   owned<curl_slist> headers_{nullptr, curl_.slist_free_all};
   std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi_{curl_.multi_init(), curl_.multi_cleanup};

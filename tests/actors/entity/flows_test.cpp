@@ -79,22 +79,7 @@ class flows_cluster : public us::simulated_cluster {
 /// A node's dispatcher on a plain map of records, without a relay and without the reply cache.
 class one_partition : public testing::Test {
  protected:
-  struct timed_records : us::record_view {
-    us::record_bytes get(std::string_view key) override { return map.get(key); }
-    void put(std::string_view key, std::string value) override { map.put(key, std::move(value)); }
-    void erase(std::string_view key) override { map.erase(key); }
-    void clear() override {}
-    std::uint64_t size() override { return map.size(); }
-    std::uint32_t scan(std::uint32_t, us::scan_budget&, const us::record_callback&) override {
-      return 0;
-    }
-    std::vector<std::string> ordered_keys(const us::key_range& range, std::size_t count) override {
-      return map.ordered_keys(range, count);
-    }
-    std::int64_t now_ms() const override { return time_ms; }
-    us::test::map_view map;
-    std::int64_t time_ms = 1'800'000'000'000;
-  };
+  one_partition() { records_.time_ms = 1'800'000'000'000; }
 
   us::entities::dispatcher handlers() { return {environment_, records_}; }
   template <class Request, class Fill = us::detail::no_fill>
@@ -111,7 +96,7 @@ class one_partition : public testing::Test {
   /// Returns the names of the records of any section.
   std::vector<std::string> names(section part) {
     std::vector<std::string> found;
-    for (const auto& [key, value] : records_.map.records)
+    for (const auto& [key, value] : records_.records)
       if (const auto hidden = us::entities::hidden_key::parse(key);
           hidden && hidden->section == part)
         found.emplace_back(hidden->name);
@@ -166,7 +151,7 @@ class one_partition : public testing::Test {
   std::shared_ptr<const us::entities::entity_host> host_ =
       cluster_.node("a").context()->entity_host;
   us::entities::node_environment environment_{*host_, *host_->find_service("flows"), 0};
-  timed_records records_;
+  us::test::map_view records_;
   us::entities::outbox hidden_{environment_, records_};
   std::deque<capnp::MallocMessageBuilder> replies_;
   us::work_id work_ = 0;
@@ -402,6 +387,44 @@ TEST_F(LimitedEffect, KnowsItsAttempt) {
               testing::EndsWith("error was: attempt 3"));
 }
 
+// -- Cancellations
+
+/// Keeps a Start open until the test's desk replies, or until a cancellation.
+struct waiter : us::entity<Page> {
+  using requests = us::list<Start, Stop>;
+  using messages = us::list<us::answer<Ask>, us::cancelled<Start>>;
+
+  void on(Start::Reader, us::responder<Notes> client) {
+    send<Ask>(us::ref<desk>{"d"}, {.name = client.id()});
+  }
+  void on(Stop::Reader) { edit().setLimit(1); }
+  void on(us::cancelled<Start> request) {
+    if (read().getLimit() == 1) throw us::rejected{"too late"};
+    cancel<Ask>(request.id());
+  }
+  void on(us::answer<Ask> ask) {
+    log(ask.abandoned() ? "abandoned" : "answered");
+    reply<Notes>(ask.name());
+  }
+};
+
+TEST(Cancellation, ReachesTheHandlerWhichMayPassItOnOrRefuse) {
+  us::alone<waiter> it{"k"};
+  const auto receiver = it.probe(us::ref<desk>{"d"});
+  const auto first = it.call<Start>();
+  EXPECT_TRUE(it.cancel(first));
+  EXPECT_TRUE(first.cancelled());
+  const auto asked = receiver.expect<Ask>();
+  EXPECT_TRUE(asked.cancelled());
+  asked.reply();
+  const auto second = it.call<Start>();
+  it.call<Stop>();
+  EXPECT_FALSE(it.cancel(second));
+  receiver.expect<Ask>().reply();
+  EXPECT_TRUE(second.done());
+  EXPECT_THAT(it.log_lines(), ElementsAre("abandoned", "answered"));
+}
+
 // -- Steps
 
 using Steps = one_partition;
@@ -447,6 +470,7 @@ TEST_F(Steps, WaitForAnOperatorIfTheirTimerIsADeadLetter) {
   // Meanwhile, an upgrade has removed the timer's handler.
   handlers().discard(*stored_message{us::entities::edited_copy(
       *stored_message{take_dead_letter()}, [](auto timer) { timer.setType(1); })});
+  relay();
   EXPECT_EQ(state("saga").getText(), "awcCW");
 }
 
@@ -478,6 +502,7 @@ TEST_F(Steps, WaitForAnOperatorIfAnUndoFails) {
   handlers().replay(*stored_message{take_dead_letter()});
   EXPECT_EQ(fail_undo(), id);
   handlers().discard(*stored_message{take_dead_letter()});
+  relay();
   EXPECT_EQ(state("saga").getText(), "awWA work");
 }
 
@@ -626,9 +651,9 @@ TEST_F(Table, KeepsACursorOverAppendedRowsValidAfterAnErase) {
 
 TEST_F(Table, OfAnErasedEntityStartsEmptyWhileTheOldRowsAreSwept) {
   call<Fill>({"shelf", "k"}, fill(0, 1500));
-  const auto puts = records_.map.puts;
+  const auto puts = records_.puts;
   call<Change>({"shelf", "k"}, changes({{op::ERASE_ENTITY}}));
-  EXPECT_LT(records_.map.puts - puts, 5);
+  EXPECT_LT(records_.puts - puts, 5);
   EXPECT_EQ(names(section::row).size(), 1500u);
   call<Fill>({"shelf", "k"}, fill(7, 2));
   relay();

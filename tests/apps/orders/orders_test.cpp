@@ -9,8 +9,6 @@
 namespace order_shop {
 namespace {
 
-using namespace std::chrono_literals;
-
 auto tea(std::uint32_t total) {
   return [total](Place::Builder place) {
     place.setSku("tea");
@@ -41,6 +39,58 @@ TEST(Order, RefundsAChargeWhoseOutcomeIsUnknown) {
   EXPECT_EQ(bank.expect<Refund>().request().getOrder(), "o-1");
 }
 
+TEST(Order, CanBeCancelledByItsCustomerUntilItShips) {
+  for (const bool is_shipping : {false, true}) {
+    us::alone<order> it{"o-1"};
+    const auto stock = it.probe(us::ref<product>{"tea"});
+    const auto bank = it.probe(us::ref<partners>{});
+    stock.on<Restock>([](auto) {});
+    const auto placed = it.as("ann").call<Place>(tea(20));
+    stock.expect<Reserve>().reply();
+    if (const auto charge = bank.expect<Charge>(); is_shipping) charge.reply();
+    EXPECT_TRUE(it.as("bob").call<Cancel>().forbidden());
+    EXPECT_EQ(it.as("ann").call<Cancel>().rejected(), is_shipping);
+    is_shipping ? bank.expect<Ship>().reply() : bank.expect<Refund>().reply();
+    EXPECT_EQ(placed.reply().getOutcome(),
+              is_shipping ? Placed::Outcome::SHIPPED : Placed::Outcome::CANCELLED);
+  }
+}
+
+TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
+  const std::vector<us::http::response> responses{
+      {429, "", {{"Retry-After", "30"}}},
+      {503,
+       "",
+       {{"Retry-After", "Wed, 21 Oct 2015 07:28:25 GMT"},
+        {"Date", "Wed, 21 Oct 2015 07:28:00 GMT"}}},
+      {409},
+      {402},
+      {200}};
+  std::vector<std::pair<std::string, us::duration>> calls;
+  std::optional<us::simulated_cluster> cluster;
+  us::cluster_options options;
+  options.answer_http = [&](const us::http::request& request) {
+    calls.emplace_back(request.url, cluster->now());
+    return responses.at(calls.size() - 1);
+  };
+  cluster.emplace(options, [] {
+    return us::service{"orders"}.add<order>("order").add<product>("product").add<partners>(
+        "partners", "http://bank");
+  });
+  ASSERT_TRUE(cluster->wait_for_leader());
+  cluster->client_at("a")
+      .call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(1); })
+      .wait();
+  cluster->client_at("a").call<Place>(us::ref<order>{"o-1"}, tea(20));
+  cluster->advance(2s);
+  cluster->node(cluster->leader()).crash();
+  ASSERT_TRUE(cluster->advance_until([&] { return calls.size() == 5; }, 80s));
+  EXPECT_GE(calls[1].second - calls[0].second, 29900ms);
+  EXPECT_GE(calls[2].second - calls[1].second, 24900ms);
+  EXPECT_GE(calls[3].second - calls[2].second, 14900ms);
+  EXPECT_EQ(calls[4].first, "http://bank/refund?order=o-1");
+}
+
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.
 TEST(Orders, ConserveMoneyAndStockUnderFaults) {
   us::sweep({.fault_duration = 4s, .partitions = 2}, 2, [](const us::cluster_options& options) {
@@ -68,7 +118,7 @@ TEST(Orders, ConserveMoneyAndStockUnderFaults) {
     });
     cluster.run_safety_phase();
     cluster.world().heal_all();
-    cluster.advance(15s);
+    cluster.advance(80s);
     cluster.run_liveness_phase();
     std::uint32_t shipped = 0;
     for (const auto& [key, done] : actions) {

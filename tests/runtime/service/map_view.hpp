@@ -34,11 +34,12 @@ class map_view final : public record_view {
   std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
     return first_keys_of(records, range, count_max, [](auto& each) { return &each.first; });
   }
-  std::int64_t now_ms() const override { return 1234; }
+  std::int64_t now_ms() const override { return time_ms; }
   partition_id partition() const override { return shown_partition; }
 
   partition_id shown_partition;
   std::map<std::string, std::string, std::less<>> records;
+  std::int64_t time_ms = 1234;
   int gets = 0;
   int puts = 0;
 };

@@ -1,0 +1,62 @@
+#include "runtime/entity/awaited_sends.hpp"
+
+#include "runtime/storage/state/key_hash.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy::entities {
+
+std::string owner_at(message::EntityAddress::Reader address) {
+  return owner_name(address.getName().cStr(), text_of(address.getKey()));
+}
+
+std::string note_prefix(std::string_view owner, std::uint64_t step, std::uint64_t position) {
+  return std::string{owner} + sortable_hex(step) + sortable_hex(position);
+}
+
+std::string note_name(std::string_view owner, message::StoredMessage::Reader work) {
+  return timer_name(note_prefix(owner, work.getStep(), work.getPosition()), work.getType(),
+                    work.getName().cStr()) +
+         '\0' + sortable_hex(work.getTicket());
+}
+
+void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is_effect) {
+  const auto work = sent.asReader();
+  const auto owner = owner_at(work.getSender());
+  sent.setTicket(1 |
+                 key_hash(fmt::format("{}/{}{}/{}{}/{}/{}", work.getSender().getService().cStr(),
+                                      owner, work.getReceiver().getService().cStr(),
+                                      owner_at(work.getReceiver()), records.environment().writer(),
+                                      work.getCreatedMillis(), work.getNumber())));
+  records.put(section::awaited, note_name(owner, work),
+              serialize<message::StoredMessage>([&](auto note) {
+                note.setCreatedMillis(records.records().now_ms());
+                note.setSender(work.getSender());
+                note.setReceiver(work.getReceiver());
+                note.setType(work.getType());
+                copy_marks(work, note);
+                if (is_effect) note.setEffectId("-");
+              }));
+}
+
+void send_cancellation(outbox& records, const std::string& name) {
+  using purpose = message::StoredMessage::Purpose;
+  const std::string bytes{*records.get(section::awaited, name)};
+  const stored_message note{bytes};
+  if (note->getIsCancelled() || note->hasEffectId() || note->getPurpose() != purpose::WORK) return;
+  const auto to = note->getReceiver();
+  const auto partition = records.environment().partition_of(
+      {to.getService().cStr(), to.getName().cStr()}, text_of(to.getKey()));
+  if (!partition) return;  // The request ends by its reply, or by a later cancellation.
+  records.send(to.getService().cStr(), *partition, [&](message::StoredMessage::Builder sent) {
+    sent.setPurpose(purpose::CANCELLATION);
+    sent.setSender(note->getSender());
+    sent.setReceiver(to);
+    sent.setType(note->getType());
+    sent.setTicket(note->getTicket());
+  });
+  records.put(section::awaited, name,
+              edited_copy(*note, [](auto changed) { changed.setIsCancelled(true); }));
+}
+
+}  // namespace understudy::entities

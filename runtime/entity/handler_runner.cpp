@@ -1,0 +1,214 @@
+#include "runtime/entity/handler_runner.hpp"
+
+#include "runtime/entity/jobs.hpp"
+#include "runtime/storage/state/key_hash.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy::entities {
+
+bool is_deliberate(const rejection& cause) {
+  return cause.reason == message::Reason::FAILED || cause.reason == message::Reason::FORBIDDEN;
+}
+
+rejection handler_runner::explain_exception(const char* label) {
+  return environment_.explain_exception({.request = {}, .reply = {}, .label = label}, {});
+}
+
+stored_record<message::EntitySummary> handler_runner::summary_of(const entity_run& entity) const {
+  return stored_record<message::EntitySummary>{
+      records_.get(section::summary, owner_name(entity.type.name, entity.key))};
+}
+
+// -- Transactions
+
+transaction_result handler_runner::transact(const entity_run& entity, const handler_input& input,
+                                            detail::invocation& run, transaction_body& body) {
+  entity_transaction transaction{environment_, records_, entity.type, input, run};
+  environment_.supervise(entity.work,
+                         input.handler != nullptr ? input.handler->label : flow_function_label,
+                         [&] { transaction.run([&] { body(transaction, run); }); });
+  auto result = transaction.commit();
+  state_bytes_ += result.state_bytes;
+  on_commit_(result);
+  if (result.log_lines.empty()) return result;
+  for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
+  records_.put(section::log, log_token_.node, serialize<message::ChannelPosition>([&](auto token) {
+                 token.setNumber(log_token_.number);
+                 token.setBytes(log_token_.incarnation);
+               }));
+  return result;
+}
+
+transaction_result handler_runner::transact(const entity_run& entity, const handler_input& input,
+                                            transaction_body body) {
+  small_message_builder reply;
+  detail::invocation run{entity.key, records_.records().now_ms(), {}, reply};
+  return transact(entity, input, run, body);
+}
+
+transaction_result handler_runner::handle(const entity_run& entity, const handler_input& input,
+                                          detail::invocation& run) {
+  const auto start_bytes = written_bytes();
+  auto call_handler = [&](entity_transaction&, detail::invocation&) {
+    if (input.handler != nullptr) input.handler->run(run);
+  };
+  transaction_body body{call_handler};
+  auto result = transact(entity, input, run, body);
+  run_series(entity, {result.due_number, start_bytes, input.call});
+  return result;
+}
+
+// -- Due functions
+
+void handler_runner::run_series(const entity_run& entity, function_series series) {
+  for (; series.due_number != 0; ++series.count) {
+    if (written_bytes() - series.start_bytes >= environment_.limits().message_bytes)
+      return send_continuation(entity, series.due_number, series.count);
+    series.due_number = run_function(entity, series, /*is_replay=*/false);
+  }
+}
+
+std::uint64_t handler_runner::run_function(const entity_run& entity, const function_series& series,
+                                           bool is_replay) try {
+  constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
+  if (series.count >= functions_max)
+    throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
+  return transact(entity, {.call = series.call},
+                  [&](auto& transaction, auto& run) {
+                    if (transaction.flow().due_number() == series.due_number)
+                      transaction.flow().run_due(run);
+                  })
+      .due_number;
+} catch (...) {
+  const auto cause = explain_exception(flow_function_label);
+  if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
+  const auto due = summary_of(entity)->getFlow().getDue();
+  if (is_deliberate(cause) && due == message::Flow::Function::STEP)
+    return transact(
+               entity, {},
+               [&](auto& transaction, auto& run) { transaction.flow().skip_due(run, cause.text); })
+        .due_number;
+  if (is_replay) throw inner_rejection{cause};
+  const auto step =
+      shown_step_name(entity.type, current_step_of(summary_of(entity)->getFlow()).getName().cStr());
+  const auto letter = serialize<message::StoredMessage>([&](auto out) {
+    out.setNumber(1);
+    out.setCreatedMillis(records_.records().now_ms());
+    write_continuation(entity, series.due_number, out);
+  });
+  add_dead_letter(
+      series.due_number, *stored_message{letter},
+      fmt::format("{} has thrown, and the flow waits: {}",
+                  due == message::Flow::Function::FINISHED
+                      ? "finished()"
+                      : (due == message::Flow::Function::UNDO ? "the undo of " : "the step ") +
+                            quote_key(step),
+                  rejection_from_exception().text));
+  return 0;
+}
+
+void handler_runner::write_continuation(const entity_run& entity, std::uint64_t due_number,
+                                        message::StoredMessage::Builder out) const {
+  out.setPurpose(message::StoredMessage::Purpose::CONTINUATION);
+  set_address(out.initSender(), {environment_.service_name(), entity.type.name}, entity.key);
+  out.setReceiver(out.getSender());
+  out.setStep(due_number);
+}
+
+void handler_runner::send_continuation(const entity_run& entity, std::uint64_t due_number,
+                                       std::uint32_t count) {
+  if (due_number == 0) return;
+  records_.send(environment_.service_name(), records_.records().partition().index,
+                [&](message::StoredMessage::Builder sent) {
+                  write_continuation(entity, due_number, sent);
+                  sent.setAttempts(count);
+                });
+}
+
+void handler_runner::continue_flow(const entity_run& entity,
+                                   message::StoredMessage::Reader continuation, bool is_replay) {
+  function_series series{
+      continuation.getStep(), written_bytes(), {}, continuation.getAttempts() + 1};
+  series.due_number = run_function(entity, series, is_replay);
+  run_series(entity, series);
+}
+
+void handler_runner::skip(const entity_run& entity, message::StoredMessage::Reader pending,
+                          std::string_view reason) {
+  const auto result = transact(
+      entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
+        auto& flow = transaction.flow();
+        if (pending.getPurpose() != message::StoredMessage::Purpose::CONTINUATION)
+          return flow.skip_handler(std::string{reason});
+        if (flow.due_number() != pending.getStep()) return;
+        flow.skip_due(run, std::string{reason});
+        if (flow.has_ended())
+          transaction.requests().close(flow.outcome().request, std::string{reason});
+      });
+  // A flow with an unknown step chooses no function. Its continuation waits for the next version.
+  constexpr std::uint64_t no_function = 1;
+  const bool is_blocked = !find_unknown_step(entity.type, summary_of(entity)->getFlow()).empty();
+  send_continuation(entity, is_blocked ? no_function : result.due_number);
+}
+
+// -- Cancellations
+
+void handler_runner::cancel_request(const entity_run& entity, const std::string& id,
+                                    std::string_view reason, canceller by) {
+  const auto type =
+      stored_message(records_.get(section::request, owner_name(entity.type.name, entity.key) + id))
+          ->getType();
+  if (type == 0) return;
+  const auto start_bytes = written_bytes();
+  const handler_input input{.handler = by == canceller::discard ? nullptr : entity.type.find(type),
+                            .runs_no_code = by == canceller::discard};
+  const auto result = transact(entity, input, [&](auto& transaction, detail::invocation& run) {
+    auto& flow = transaction.flow();
+    auto& requests = transaction.requests();
+    const auto outcome = flow.outcome();
+    const bool awaits_flow = outcome.request == id && flow.is_unfinished();
+    if (awaits_flow && !outcome.failure) flow.fail(std::string{reason});
+    if (outcome.request == id && outcome.is_final && !awaits_flow && by == canceller::sender)
+      throw rejected{"this " + entity.type.name + " cannot be cancelled after its final step"};
+    run.answer = {.key = {}, .rejection = reason, .name = id};
+    if (input.handler != nullptr && input.handler->on_cancelled && !requests.is_marked(id))
+      input.handler->on_cancelled(run);
+    awaits_flow ? requests.mark_cancelled(id) : requests.close(id, std::string{reason});
+  });
+  if (by == canceller::discard) return send_continuation(entity, result.due_number);
+  run_series(entity, {result.due_number, start_bytes});
+}
+
+bool handler_runner::fail_entity(const entity_run& entity, std::string_view reason, bool abandons) {
+  const bool has_flow = is_unfinished(summary_of(entity)->getFlow());
+  const bool has_requests = summary_of(entity)->getOpenRequests() > 0;
+  if (has_flow)
+    send_continuation(entity,
+                      transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
+                        transaction.flow().fail_for_operator(std::string{reason}, abandons);
+                      }).due_number);
+  if (has_requests)
+    start_closing_requests(records_, entity.type.name, entity.key, shortened(reason));
+  return has_flow || has_requests;
+}
+
+// -- Dead letters
+
+void handler_runner::add_dead_letter(work_id work, message::StoredMessage::Reader pending,
+                                     std::string_view reason) {
+  const auto text = shortened(reason);
+  // A replayed effect that fails again gets the same dead letter id.
+  const auto id = records_.add_dead_letter(
+      pending.hasEffectId() ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
+  if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
+    count_dead_timer(records_, pending);
+  const auto subject = pending.getNumber() == 0
+                           ? "a timer of "
+                           : "a message from " + describe(pending.getSender()) + " to ";
+  events_.push_back(fmt::format("{}{} became the dead letter {} of {}: {}", subject,
+                                describe(pending.getReceiver()), id, environment_.service_name(),
+                                text));
+}
+
+}  // namespace understudy::entities

@@ -1,0 +1,141 @@
+#include "runtime/entity/staged_requests.hpp"
+
+#include "runtime/mutants.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy::entities {
+
+record_bytes staged_requests::record_of(std::string_view id) const {
+  if (id.empty()) return std::nullopt;
+  if (id == opened_id_) return std::string_view{opened_record_};
+  return records_.get(section::request, owner_ + std::string{id});
+}
+
+void staged_requests::charge(std::size_t bytes) {
+  bytes += message_overhead_bytes + 3 * owner_.size();
+  request_budget::current()->charge_change(bytes);
+  record_bytes_ += bytes;
+}
+
+void staged_requests::open(std::string record) {
+  if (stored_count_ >= entity_.open_requests_max)
+    throw rejected{fmt::format("this {} has {} open requests, which is its open_requests_max",
+                               entity_.name, entity_.open_requests_max)};
+  charge(record.size());
+  opened_id_ = stored_message(record)->getRequest().getId();
+  opened_record_ = std::move(record);
+}
+
+bool staged_requests::is_open(std::string_view id) const {
+  return !endings_.contains(id) && record_of(id);
+}
+
+std::string staged_requests::only_open_id() const {
+  if (open_count() != 1) return {};
+  for (const auto& name : records_.names(section::request, owner_, "", stored_count_))
+    if (auto id = name.substr(owner_.size()); !endings_.contains(id)) return id;
+  return {};
+}
+
+/// The ids of cancelled requests are not kept, because the late reply may come after any time or
+/// never.
+capnp::AnyPointer::Builder staged_requests::add_reply(std::string_view id,
+                                                      capnp::StructSchema type) {
+  auto reply = std::make_unique<counted_message_builder>(32);
+  const auto root = reply->getRoot<capnp::AnyPointer>();
+  if (!is_open(id)) {
+    if (!has_cancelled_ || id.empty() || endings_.contains(id))
+      throw std::logic_error{entity_.name + " replies to the request " + quote_key(id) +
+                             ", which is not open; a request has one reply, so check is_open()"};
+    dropped_replies_.push_back(std::move(reply));
+    return root;
+  }
+  if (type.getProto().getId() != stored_message(record_of(id))->getReplyType())
+    throw std::logic_error{entity_.name + " replies with " + type.getShortDisplayName().cStr() +
+                           ", but the responder of the request has another type"};
+  if (const stored_message request{record_of(id)};
+      request->getWantsAnswer() && !records_.can_answer(*request))
+    throw unknown_field_error{describe(request->getSender()) +
+                              " awaits the reply, but this node lacks its service"};
+  end(id, {std::move(reply)});
+  return root;
+}
+
+void staged_requests::close(const std::string& id, std::string reason) {
+  if (!is_open(id)) return;
+  end(id, {nullptr, std::move(reason)});
+  has_cancelled_ = true;
+}
+
+void staged_requests::end(std::string_view id, request_end how) {
+  charge(record_of(id)->size());
+  endings_.emplace(id, std::move(how));
+}
+
+std::size_t staged_requests::check_changes() {
+  auto total = record_bytes_;
+  for (const auto& [id, how] : endings_) {
+    const auto bytes = how.reply ? size_in_bytes(*how.reply) : how.reason.size();
+    if (how.reply)
+      check_size("a late reply has", bytes, records_.environment().limits().message_bytes);
+    total += bytes;
+  }
+  return total;
+}
+
+std::optional<std::string> staged_requests::commit(const flow_outcome& flow) {
+  if (is_open(marked_))
+    records_.put(section::request, owner_ + marked_,
+                 edited_copy(*stored_message{record_of(marked_)},
+                             [](auto request) { request.setIsCancelled(true); }));
+  for (const auto& [id, how] : endings_)
+    if (id != opened_id_) commit_end(id, how, id == flow.request ? flow : flow_outcome{});
+  if (opened_id_.empty()) return std::nullopt;
+  if (const auto replied = endings_.find(opened_id_); replied != endings_.end())
+    return to_bytes(*replied->second.reply);
+  if (const auto ticket = stored_message(opened_record_)->getTicket(); ticket != 0)
+    records_.put(section::ticket, owner_ + sortable_hex(ticket),
+                 serialize<message::OpenRequest>([this](auto out) { out.setId(opened_id_); }));
+  records_.put(section::request, owner_ + opened_id_, opened_record_);
+  return std::nullopt;
+}
+
+/// The answer of a flow that has failed is not done, although the flow has replied. Otherwise a
+/// parent flow would ship an order whose payment flow has replied "declined".
+void staged_requests::commit_end(const std::string& id, const request_end& how,
+                                 const flow_outcome& flow) {
+  const std::string bytes{*record_of(id)};
+  const stored_message request{bytes};
+  const auto reply = how.reply ? to_bytes(*how.reply) : std::string{};
+  const auto set_result = [&](message::StoredMessage::Builder out, bool is_done) {
+    out.setReplyType(request->getReplyType());
+    is_done ? out.getAnswer().setReply(data_of(reply))
+            : out.getAnswer().setRejection(flow.failure.value_or(how.reason));
+  };
+  if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, owner_ + id);
+  if (request->getTicket() != 0)
+    records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));
+  if (request->getWantsAnswer() && records_.can_answer(*request))
+    records_.answer(*request, [&](message::StoredMessage::Builder out) {
+      const bool is_done = how.reply && !flow.failure;
+      set_result(out, is_done);
+      out.setIsAbandoned(!is_done && (!flow.is_undone || request->getIsCancelled()));
+      if (flow.request.empty()) return;
+      auto child = out.initChildFlow();
+      child.setIsUndone(flow.is_undone);
+      child.setIsFinal(flow.is_final);
+      if (!is_done && how.reply) child.setReply(data_of(reply));
+    });
+  if (!request->getRequest().hasCaller()) return;
+  const auto now_ms = records_.records().now_ms();
+  records_.put(section::reply, owner_ + id, serialize<message::StoredMessage>([&](auto kept) {
+                 kept.setCreatedMillis(now_ms);
+                 kept.setDueMillis(now_ms + records_.environment().limits().reply_retention_ms);
+                 kept.setType(request->getType());
+                 kept.setRequest(request->getRequest());
+                 set_result(kept, how.reply != nullptr);
+               }));
+}
+
+}  // namespace understudy::entities

@@ -11,6 +11,18 @@ struct SchemaCatalog {
     version @0 :Text;
     types @1 :List(Type);
     layouts @2 :List(Layout);
+    names @3 :List(Name);
+    fingerprint @4 :UInt64;
+  }
+
+  struct Name {
+    service @0 :Text;
+    part @1 :UInt8;
+    owner @2 :Text;
+    name @3 :Text;
+    label @4 :Text;
+    values @5 :List(Text);
+    isStored @6 :Bool;
   }
 
   struct Type {

@@ -266,9 +266,6 @@ class view_agent final : public node_actor {
         quit(permanent_failure(covered.error().text));
       return false;
     }
-    if (schema_state_ == schema_state::unchecked)
-      for (const auto& each : find_renamed_messages(view.schemas.get(), *schemas_))
-        node().ports.log->write(severity::warning, "message_type_replaced", {{"reason", each}});
     schema_state_ = *covered ? schema_state::covered : schema_state::missing;
     announce_schemas();
     return true;

@@ -56,6 +56,21 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         "; a class that uses neither needs a state struct that no other class has"};
 }
 
+/// Throws if `sender` sends to a class that is not among the `added` class ids. Checks nothing if
+/// the program omits another class with the same state type, because the send may be in that class.
+void validate_send_targets(const detail::receiver_info& sender,
+                           const std::set<std::string>& added) {
+  if (sender.usage == nullptr || !std::ranges::includes(added, sender.usage->classes)) return;
+  for (const auto& target : sender.usage->targets)
+    if (!added.contains(target))
+      throw std::invalid_argument{
+          "the entity type " + sender.name +
+          ", or a class with the same state struct, sends to the class " +
+          detail::class_name(target) + ", which no service has added: call service::add<" +
+          detail::class_name(target) +
+          ">(); if the send is in an unused class, give that class its own state struct"};
+}
+
 /// Returns the hash by which the watch hub knows the changed record, or nullopt if no watch reads
 /// the record. Each change of a row comes with a change of its entity's summary.
 std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
@@ -190,6 +205,7 @@ void validate_entities(const app& application, const cluster_config& config) {
       throw std::invalid_argument{
           "the class " + detail::class_name(each.class_id) +
           " is registered twice, so a ref to it would be ambiguous: derive a second class"};
+  for (const auto& each : all) validate_send_targets(each, classes);
 }
 
 app attach_entities(const app& application, const cluster_config& config,

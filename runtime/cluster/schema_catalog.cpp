@@ -132,15 +132,43 @@ void collect_receiver(layout_collector& layouts, const std::string& service_name
                 each.row);
   for (const auto& each : from.handlers) {
     if (each.is_answer || each.is_read_only) continue;
-    layouts.add({service_name, std::string{message_role} + '"' + from.name + '"', each.type()},
+    layouts.add({service_name, fmt::format("a message to \"{}\"", from.name), each.type()},
                 each.request);
     layouts.add({service_name, fmt::format("a reply of \"{}\"", from.name), each.type()},
                 each.reply);
   }
 }
 
+void write_catalog_names(const stored_names& names, message::SchemaCatalog::Program::Builder to) {
+  auto list = to.initNames(static_cast<unsigned>(names.size()));
+  for (unsigned i = 0; const auto& [key, use] : names) {
+    auto out = list[i++];
+    out.setService(key.service);
+    out.setPart(static_cast<std::uint8_t>(key.part));
+    out.setOwner(key.owner);
+    out.setName(key.name);
+    out.setLabel(use.label);
+    out.setIsStored(use.is_stored);
+    auto values = out.initValues(static_cast<unsigned>(use.values.size()));
+    for (unsigned j = 0; j < values.size(); ++j) values.set(j, use.values[j]);
+  }
+}
+
+stored_names read_catalog_names(message::SchemaCatalog::Program::Reader from) {
+  stored_names names;
+  for (const auto each : from.getNames()) {
+    auto& use = names[{each.getService(), catalog_name::kind{each.getPart()}, each.getOwner(),
+                       each.getName()}];
+    use = {each.getLabel(), {}, each.getIsStored()};
+    for (const auto value : each.getValues()) use.values.emplace_back(value.begin(), value.size());
+  }
+  return names;
+}
+
 void write_program(const program_schemas& program, message::SchemaCatalog::Program::Builder to) {
   to.setVersion(program.version);
+  to.setFingerprint(program.fingerprint);
+  write_catalog_names(program.names, to);
   auto types = to.initTypes(static_cast<unsigned>(program.types.size()));
   for (unsigned i = 0; const auto& [key, layout] : program.types) {
     auto type = types[i++];
@@ -167,7 +195,9 @@ void write_program(const program_schemas& program, message::SchemaCatalog::Progr
 }
 
 program_schemas read_program(message::SchemaCatalog::Program::Reader from) {
-  program_schemas program{from.getVersion()};
+  program_schemas program{.version = from.getVersion(),
+                          .names = read_catalog_names(from),
+                          .fingerprint = from.getFingerprint()};
   const auto count = from.getLayouts().size();
   for (const auto each : from.getTypes()) {
     KJ_REQUIRE(each.getLayout() < count);
@@ -188,12 +218,15 @@ program_schemas read_program(message::SchemaCatalog::Program::Reader from) {
 }  // namespace
 
 program_schemas describe_stored_types(const std::vector<service>& services, std::string version) {
-  program_schemas program{std::move(version)};
+  program_schemas program{.version = "", .names = describe_stored_names(services)};
   layout_collector layouts{program};
   for (const auto& each : services) {
     collect_records(layouts, each);
     for (const auto& receiver : each.receivers()) collect_receiver(layouts, each.name(), receiver);
   }
+  const auto content = encode_catalog({program});
+  program.fingerprint = XXH3_64bits(content.data(), content.size()) | 1;
+  program.version = std::move(version);
   return program;
 }
 

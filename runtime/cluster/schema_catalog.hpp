@@ -1,6 +1,6 @@
 #pragma once
-/// The schema catalog: the layouts in which the versions of a program have stored data. The cluster
-/// view carries the catalog, and schema_rules.hpp compares a program with it.
+/// The schema catalog: the layouts and names with which the versions of a program have stored data.
+/// The cluster view carries the catalog, and schema_rules.hpp compares a program with it.
 ///
 /// The stored types are the records of each kind, the state and the table rows of each entity type,
 /// and the messages and replies of entities and effects. A `const` request is never stored.
@@ -9,6 +9,8 @@
 /// contain the id.
 
 #include <understudy/error.hpp>
+
+#include "runtime/cluster/stored_names.hpp"
 
 #include <compare>
 #include <cstdint>
@@ -23,9 +25,6 @@ class service;
 
 /// The maximum size of an encoded catalog.
 inline constexpr std::size_t catalog_bytes_max = 1u << 20;
-
-/// The start of the stored_type::role of a message, timer or effect.
-inline constexpr std::string_view message_role = "a message to ";
 
 /// One field of a struct, or one enumerant.
 struct field_layout {
@@ -64,12 +63,17 @@ struct program_schemas {
   std::string version;                              ///< See app::version.
   std::map<stored_type, std::uint32_t> types = {};  ///< The values are indexes into `layouts`.
   std::vector<type_layout> layouts = {};
+  stored_names names = {};
+  /// A hash of the complete types and names, which identifies the version even if app::version
+  /// never changes. 0 once an operator has accepted a later, incompatible change.
+  std::uint64_t fingerprint = 0;
 };
 
-/// The versions of a program, oldest first.
+/// The versions of a program, oldest first. Each keeps only the types and names that no later
+/// version has taken over.
 using schema_catalog = std::vector<program_schemas>;
 
-/// Returns the stored types of the program with these services.
+/// Returns the stored types and names of the program with these services.
 program_schemas describe_stored_types(const std::vector<service>& services, std::string version);
 
 /// Returns `catalog` as a packed Cap'n Proto message.

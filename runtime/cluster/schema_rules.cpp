@@ -3,7 +3,6 @@
 #include "runtime/mutants.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -19,7 +18,6 @@ constexpr std::size_t listed_changes_max = 5;
 /// How the program's version of one stored type differs from a version in the catalog.
 struct type_difference {
   std::string change = {};  ///< The first incompatible change, or empty.
-  bool adds_fields = false;
   bool lacks_fields = false;
 };
 
@@ -69,7 +67,6 @@ type_difference compare_layouts(const program_schemas& stored, std::uint32_t sto
     const auto& [indexes, path] = waiting.front();
     const auto& before = stored.layouts[indexes.first];
     const auto& after = own.layouts[indexes.second];
-    found.adds_fields |= after.fields.size() > before.fields.size();
     found.lacks_fields |= after.fields.size() < before.fields.size();
     for (const auto& [ordinal, field] : after.fields) {
       const auto old = before.fields.find(ordinal);
@@ -112,7 +109,7 @@ void remove_unused_layouts(program_schemas& program) {
 /// The result of comparing a program with all versions in a catalog.
 struct catalog_comparison {
   schema_catalog remaining;  ///< The catalog without the types that the program would replace.
-  bool is_covered = false;   ///< True if the catalog has all fields of the program, unchanged.
+  bool is_covered = false;   ///< True if the catalog already lists the program.
 };
 
 /// Returns an error unless `accepted` is the id of `changes`, which maps each incompatible change
@@ -130,8 +127,8 @@ status require_acceptance(const std::map<std::string, std::string>& changes,
   if (changes.size() > listed_changes_max)
     list += fmt::format("and {} more; ", changes.size() - listed_changes_max);
   return failure{errc::invalid_config,
-                 fmt::format("this program cannot read the cluster's data: {}undo the change and "
-                             "add a field with a new number instead, or, if no data of these types "
+                 fmt::format("this program cannot read the cluster's data: {}undo the change (a "
+                             "changed field needs a new number), or, if no such data "
                              "remains, start with --accept-schema-change {}",
                              list, id)};
 }
@@ -140,9 +137,15 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
                                                 std::string_view accepted) {
   auto catalog = decode_catalog(bytes);
   if (!catalog) return catalog.error();
+  if (own.fingerprint != 0 &&
+      std::ranges::count(*catalog, own.fingerprint, &program_schemas::fingerprint) > 0)
+    return catalog_comparison{{}, true};
+  stored_names known;
+  for (const auto& stored : *catalog) known.insert(stored.names.begin(), stored.names.end());
   std::map<std::string, std::string> changes;
-  std::set<stored_type> covered;
-  for (auto& stored : *catalog)
+  for (auto& stored : *catalog) {
+    for (const auto& change : supersede_names(stored.names, own.names, known))
+      changes[change] = display_version(stored);
     for (const auto& [key, own_layout] : own.types) {
       const auto old = stored.types.find(key);
       if (old == stored.types.end()) continue;
@@ -150,12 +153,13 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
       if (!found.change.empty())
         changes[fmt::format("in {} of service {}, {}", key.role, key.service, found.change)] =
             display_version(stored);
-      if (!found.adds_fields) covered.insert(key);
       if (!found.lacks_fields || mutant(bug::rolled_back_schema_forgotten)) stored.types.erase(old);
     }
+  }
   if (const auto allowed = require_acceptance(changes, accepted); !allowed) return allowed.error();
-  return catalog_comparison{std::move(*catalog),
-                            changes.empty() && covered.size() == own.types.size()};
+  if (!changes.empty())
+    for (auto& stored : *catalog) stored.fingerprint = 0;
+  return catalog_comparison{std::move(*catalog)};
 }
 
 }  // namespace
@@ -173,37 +177,14 @@ result<std::string> add_schemas(std::string_view catalog, const program_schemas&
   if (!compared) return compared.error();
   if (compared->is_covered) return std::string{catalog};
   auto& next = compared->remaining;
-  std::erase_if(next, [](const program_schemas& each) { return each.types.empty(); });
+  std::erase_if(next, [](const program_schemas& each) {
+    return each.types.empty() && each.names.empty() && each.fingerprint == 0;
+  });
   for (auto& each : next) remove_unused_layouts(each);
   for (next.push_back(own); !next.empty(); next.erase(next.begin()))
     if (auto bytes = encode_catalog(next); bytes.size() <= catalog_bytes_max) return bytes;
   return failure{errc::invalid_config,
                  "the schemas of the program's stored types exceed 1 MiB; use fewer types"};
-}
-
-std::vector<std::string> find_renamed_messages(std::string_view catalog,
-                                               const program_schemas& own) {
-  const auto decoded = decode_catalog(catalog);
-  if (!decoded || (*decoded).empty()) return {};
-  const auto& newest = (*decoded).back();
-  std::vector<std::string> warnings;
-  for (const auto& [lost, layout] : newest.types) {
-    if (!lost.role.starts_with(message_role) || own.types.contains(lost)) continue;
-    std::vector<std::string> gained;
-    for (const auto& [key, own_layout] : own.types) {
-      const auto has_key = [&type = key](const auto& each) { return each.types.contains(type); };
-      if (key.service == lost.service && key.role == lost.role &&
-          std::ranges::none_of(*decoded, has_key))
-        gained.push_back(own.layouts[own_layout].name);
-    }
-    if (gained.empty()) continue;
-    warnings.push_back(fmt::format(
-        "{} of service {} had the type {} in {}, whose pending messages and timers now have no "
-        "handler; if the new type {} is the same struct, declare it with the id @{:#x}",
-        lost.role, lost.service, newest.layouts[layout].name, display_version(newest),
-        fmt::join(gained, " or "), lost.id));
-  }
-  return warnings;
 }
 
 }  // namespace understudy

@@ -1,9 +1,13 @@
 #pragma once
 /// The schema check: pure functions that compare the stored types of a program with the cluster's
-/// schema catalog, by the evolution rules of Cap'n Proto.
+/// schema catalog, by the evolution rules of Cap'n Proto and the rules of stored_names.hpp.
 ///
-/// Either side may have further fields, enumerants and types, so that upgrades and rollbacks pass
-/// alike. The catalog forgets a version of a type only for a version that has all of its fields.
+/// A version that the catalog lists always passes, because each later version was compared with
+/// it. This allows rollbacks, and restarts during a rolling upgrade. An accepted change breaks that
+/// chain, so the earlier versions are then compared like new ones.
+///
+/// A new version is compared with all earlier versions. Either side may have further fields and
+/// enumerants. The catalog forgets a version of a type only for a version with all of its fields.
 /// Suppose that version 2 adds `note @2 :Text` and is rolled back, and that version 3 adds
 /// `count @2 :Int32`. Version 3 can follow version 1, but would misread the records of version 2.
 ///
@@ -15,7 +19,7 @@
 namespace understudy {
 
 /// Checks that `own` can read the data that the versions in the encoded `catalog` have stored.
-/// @returns true if the catalog already covers `own`, and false if add_schemas() would change it.
+/// @returns true if the catalog already lists `own`, and false if add_schemas() would change it.
 ///   Errors: corrupted, and invalid_config with the changed fields and the value for `accepted`.
 result<bool> check_schemas(std::string_view catalog, const program_schemas& own,
                            std::string_view accepted = {});
@@ -25,10 +29,5 @@ result<bool> check_schemas(std::string_view catalog, const program_schemas& own,
 /// and invalid_config if `own` alone is too large.
 result<std::string> add_schemas(std::string_view catalog, const program_schemas& own,
                                 std::string_view accepted = {});
-
-/// Returns a warning for each message type of the newest version in `catalog` that a receiver has
-/// lost while it has gained a new one, as happens when a struct is renamed without its type id.
-std::vector<std::string> find_renamed_messages(std::string_view catalog,
-                                               const program_schemas& own);
 
 }  // namespace understudy

@@ -9,14 +9,6 @@ namespace {
 
 using field = capnp::StructSchema::Field;
 
-// The annotation ids from understudy/merge.capnp. The Cap'n Proto compiler generates no C++ names
-// for annotations.
-constexpr std::uint64_t annotation_counter = 0xe41b7a90d35c26f8u;
-constexpr std::uint64_t annotation_set = 0x9c05e8d1427fb36au;
-constexpr std::uint64_t annotation_map = 0xb86d2f4ea1907c53u;
-constexpr std::uint64_t annotation_fields = 0xf27c9b1e5d80a436u;
-constexpr std::uint64_t annotation_expires = 0xa93e60d7c1f42b58u;
-
 bool can_be_key(capnp::Type type) {
   return type.isText() || type.isData() || type.isInt64() || type.isInt32() || type.isInt16() ||
          type.isInt8() || type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();

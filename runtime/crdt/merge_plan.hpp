@@ -22,6 +22,14 @@
 
 namespace understudy::crdt {
 
+// The annotation ids from understudy/merge.capnp. The Cap'n Proto compiler generates no C++ names
+// for annotations.
+inline constexpr std::uint64_t annotation_counter = 0xe41b7a90d35c26f8u;
+inline constexpr std::uint64_t annotation_set = 0x9c05e8d1427fb36au;
+inline constexpr std::uint64_t annotation_map = 0xb86d2f4ea1907c53u;
+inline constexpr std::uint64_t annotation_fields = 0xf27c9b1e5d80a436u;
+inline constexpr std::uint64_t annotation_expires = 0xa93e60d7c1f42b58u;
+
 /// Returns true if the field is a member of its struct's union. All members of a union merge as one
 /// field.
 bool is_in_union(capnp::StructSchema::Field field);

@@ -259,6 +259,22 @@ inline bool uses_messages = false;
 template <class State>
 inline const bool message_use_registration = (uses_messages<State> = true);
 
+/// Returns the usage of `State`, which the following variables fill like message_use_registration.
+template <class State>
+state_usage& usage_of_state() {
+  static state_usage usage;
+  return usage;
+}
+template <class T>
+inline const bool class_registration =
+    usage_of_state<typename T::state_type>().classes.insert(typeid(T).name()).second;
+template <class State, class To>
+inline const bool target_registration =
+    usage_of_state<State>().targets.insert(typeid(To).name()).second;
+template <class State, class Message>
+inline const bool receipt_registration =
+    usage_of_state<State>().received.insert(capnp::typeId<Message>()).second;
+
 /// True if an entity with the state type `State` sends `Message` to an effect, so that cancel() may
 /// name that type. Set like uses_messages.
 template <class State, class Message>

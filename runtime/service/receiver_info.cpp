@@ -70,6 +70,12 @@ std::string validate_parts(const receiver_info& receiver) {
              " is empty, or belongs to another step";
   }
   const auto error = check_unique_names(receiver, "table", receiver.tables);
+  for (const auto& each : receiver.steps)
+    if (each.stored_name != each.name &&
+        (each.stored_name.empty() ||
+         std::ranges::count(receiver.steps, each.stored_name, &step_info::stored_name) > 1))
+      return receiver.name + " has a step with the empty or repeated former name \"" +
+             each.stored_name + "\": a name in formerly() stays reserved for its step";
   return error.empty() ? check_unique_names(receiver, "step", receiver.steps) : error;
 }
 

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -55,6 +56,14 @@ struct step_info {
   bool is_final = false;
 };
 
+/// What the executable does with the entities of one state type. The sets are filled during static
+/// initialization, and by state type because send() does not know the class of its caller.
+struct state_usage {
+  std::set<std::string> classes;  ///< The class ids with this state that any code adds or sends to.
+  std::set<std::string> targets;  ///< The class ids to which the entities send.
+  std::set<std::uint64_t> received;  ///< The type ids of the entities' timers and incoming sends.
+};
+
 enum class receiver_kind : unsigned char { entity, effect, actor };
 
 struct receiver_info {
@@ -69,6 +78,7 @@ struct receiver_info {
   bool is_singleton = false;  ///< True for a plain actor that runs on one node of the cluster.
   /// True if the program contains a send() or timer() that involves this entity type.
   bool uses_messages = false;
+  const state_usage* usage = nullptr;  ///< Set for an entity type.
   unsigned concurrency = 0;  ///< The maximum number of running attempts of an effect on one node.
   std::uint32_t open_requests_max = 0;  ///< The limit for one entity.
   std::vector<table_info> tables = {};

@@ -288,6 +288,7 @@ class entity {
   template <class Message>
   typename Message::Builder timer(std::int64_t due_ms, std::string name = {}) {
     (void)&detail::message_use_registration<State>;
+    (void)&detail::receipt_registration<State, Message>;
     return run_->actions
         ->add_outgoing(
             {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms})
@@ -326,10 +327,14 @@ class entity {
     (void)&detail::message_use_registration<State>;
     (void)sizeof(detail::send_record<State, Message, void>);
     (void)sizeof(detail::send_record<State, Message, detail::reply_of<To, Message>>);
-    if constexpr (To::kind_of_receiver == detail::receiver_kind::entity)
+    (void)&detail::target_registration<State, To>;
+    if constexpr (To::kind_of_receiver == detail::receiver_kind::entity) {
       (void)&detail::message_use_registration<typename To::state_type>;
-    else
+      (void)&detail::receipt_registration<typename To::state_type, Message>;
+      (void)&detail::class_registration<To>;
+    } else {
       (void)&detail::effect_use_registration<State, Message>;
+    }
     if constexpr (detail::replies_later<To, Message>)
       (void)&detail::request_use_registration<State, Message>;
     return run_->actions->add_outgoing(
@@ -432,6 +437,8 @@ receiver_info describe_entity(std::string name) {
   info.public_state = T::public_state;
   info.tolerates_repeats = T::tolerates_repeats;
   info.uses_messages = uses_messages<state>;
+  (void)&class_registration<T>;
+  info.usage = &usage_of_state<state>();
   info.open_requests_max = T::open_requests_max;
   info.tables = describe_tables(typename T::tables{});
   if constexpr (requires { T::describe_steps(info); }) T::describe_steps(info);

@@ -459,6 +459,8 @@ struct detail::service_access {
   static auto& receivers(service& target) { return target.receivers_; }
   /// @internal Returns the limit that service::outbox_limit() has set.
   static std::size_t outbox_bytes_max(const service& target) { return target.outbox_bytes_max_; }
+  /// @internal Returns the function that service::partition_by() has set, or null.
+  static auto partition_key(const service& target) { return target.partition_key_; }
   /// @internal Returns the time that service::keep_replies() has set.
   static auto reply_retention(const service& target) { return target.reply_retention_; }
 };

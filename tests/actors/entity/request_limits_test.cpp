@@ -56,6 +56,7 @@ struct careless : us::entity<Club> {
 
 us::service limited_service() {
   auto built = courier_service("courier");
+  built.add<archive>("archive");
   built.add<careless>("careless");
   built.add<flooder>("flooder");
   return built;

@@ -71,8 +71,9 @@ TEST(SchemaRules, NameTheIncompatibleField) {
   EXPECT_THAT((refusal<Pay<OldItem>, Pay<WideItem>>()), HasSubstr("Pay.options.id @0"));
 }
 
-TEST(SchemaRules, KeepOnlyTheVersionsThatAddFields) {
-  const auto catalog = catalog_after({shop<NewItem>("2")});
+TEST(SchemaRules, KeepOnlyTheLayoutsThatAddFields) {
+  const auto catalog = catalog_after({shop<OldItem>("1"), shop<NewItem>("2")});
+  EXPECT_TRUE(us::decode_catalog(catalog)->front().layouts.empty());
   EXPECT_EQ(catalog_after({shop<OldItem>("1"), shop<NewItem>("2"), shop<OldItem>("1")}), catalog);
   EXPECT_TRUE(*us::check_schemas(catalog, schemas_of(shop<OldItem>("1"))));
   EXPECT_FALSE(*us::check_schemas(catalog, schemas_of(shop<OldItem>("1", true))));
@@ -110,15 +111,134 @@ TEST(SchemaRules, CoverTheRowsOfTables) {
   EXPECT_THAT(refusal(catalog, bank), HasSubstr("the table \"items\" of \"account\""));
 }
 
-TEST(SchemaRules, WarnOnceOfAMessageWithAnotherTypeId) {
+/// Returns the bank after `change` has edited the description of the entity type "account".
+us::app bank_with(const std::function<void(us::detail::receiver_info&)>& change) {
   auto bank = bank_app_of(1);
-  const auto catalog = catalog_after({bank});
-  us::detail::service_access::receivers(bank.services[0])[1].handlers[0].request =
-      capnp::Schema::from<Range>();
-  const auto renamed = schemas_of(bank);
-  EXPECT_THAT(us::find_renamed_messages(catalog, renamed),
-              testing::ElementsAre(AllOf(HasSubstr("had the type Pay"), HasSubstr("type Range"))));
-  EXPECT_TRUE(us::find_renamed_messages(*us::add_schemas(catalog, renamed), renamed).empty());
+  change(us::detail::service_access::receivers(bank.services[0])[0]);
+  return bank;
+}
+
+/// Returns a program with one step for each letter of `plan`. All have the same app::version.
+us::app bank_with_plan(
+    const std::string& plan,
+    const std::function<void(us::detail::step_info&)>& change = [](auto&) {}) {
+  return bank_with([&](us::detail::receiver_info& entity) {
+    for (const char letter : plan) {
+      const std::string name(1, letter);
+      entity.steps.push_back({name, name, [](auto&) {}, [](auto&) {}});
+      change(entity.steps.back());
+    }
+  });
+}
+
+std::string release_refusal(const us::app& before, const us::app& after) {
+  return refusal(catalog_after({before}), after);
+}
+
+TEST(StoredNames, LetAPlanOnlyGrow) {
+  const auto first = bank_with_plan("ab");
+  EXPECT_EQ(release_refusal(first, bank_with_plan("xaybz")), "");
+  EXPECT_EQ(release_refusal(first, bank_with_plan("ab", [](auto& step) { step.name += "2"; })), "");
+  EXPECT_THAT(release_refusal(first, bank_with_plan("ax")), HasSubstr(".formerly(\"b\")"));
+  EXPECT_THAT(release_refusal(first, bank_with_plan("bxa")), HasSubstr("keep the order [a, b]"));
+  const auto without_undos = bank_with_plan("ab", [](auto& step) { step.undo = nullptr; });
+  EXPECT_THAT(release_refusal(first, without_undos), HasSubstr("lacks the undo of the step \"a\""));
+  EXPECT_EQ(release_refusal(without_undos, first), "");
+  const auto marked = bank_with_plan("ab", [](auto& step) { step.is_final = true; });
+  EXPECT_THAT(release_refusal(first, marked), HasSubstr("is now final"));
+  EXPECT_THAT(release_refusal(marked, first), HasSubstr("is now not final"));
+}
+
+TEST(StoredNames, OfStepsAreUnique) {
+  const auto bank = bank_with_plan("ab", [](auto& step) { step.stored_name = "a"; });
+  EXPECT_THAT(bank.services[0].validate(), HasSubstr("repeated former name"));
+}
+
+TEST(StoredNames, AllowARollbackUntilAChangeIsAccepted) {
+  const auto first = bank_with_plan("a"), second = bank_with_plan("ab");
+  const auto third = bank_with_plan("ac");
+  const auto catalog = catalog_after({first, second, first});
+  EXPECT_EQ(refusal(catalog, first) + refusal(catalog, second), "");
+  const auto refused = refusal(catalog, third);
+  ASSERT_THAT(refused, HasSubstr("lacks the step \"b\""));
+  const auto next = *us::add_schemas(catalog, schemas_of(third), change_id(refused));
+  EXPECT_EQ(refusal(next, third) + refusal(next, bank_with_plan("acd")), "");
+  EXPECT_THAT(refusal(next, first), HasSubstr("lacks the step \"c\""));
+}
+
+TEST(StoredNames, KeepOnlyTheHandlersOfStoredMessages) {
+  const auto renaming = [](std::size_t handler) {
+    return bank_with(
+        [&](auto& to) { to.handlers[handler].request = capnp::Schema::from<Range>(); });
+  };
+  const auto first = bank_app_of(1);
+  EXPECT_THAT(release_refusal(first, renaming(0)), HasSubstr("lacks the handler for Pay"));
+  EXPECT_EQ(release_refusal(first, renaming(1)), "") << "only clients send an Order";
+  const auto without_sends = bank_with([](auto& entity) { entity.usage = nullptr; });
+  EXPECT_NE(refusal(catalog_after({first, without_sends}), renaming(0)), "");
+}
+
+TEST(StoredNames, KeepAnswerHandlersAndTheirReplyTypes) {
+  const auto answered_with = [](capnp::StructSchema reply) {
+    return bank_with([&](us::detail::receiver_info& entity) {
+      entity.handlers[0].reply = reply;
+      entity.handlers.push_back({entity.handlers[0].request, reply, /*is_answer=*/true});
+    });
+  };
+  const auto first = answered_with(capnp::Schema::from<OldItem>());
+  EXPECT_THAT(release_refusal(first, bank_app_of(1)), HasSubstr("the handler for answer<Pay>"));
+  EXPECT_THAT(release_refusal(first, answered_with(capnp::Schema::from<NewItem>())),
+              HasSubstr("give the reply struct the id"));
+}
+
+TEST(StoredNames, KeepKindsTablesMergeAnnotationsAndPartitionKeys) {
+  EXPECT_THAT(release_refusal(shop<OldItem>("1", true), shop<OldItem>("2")),
+              HasSubstr("\"range\" of service shop is missing"));
+  const auto with_table = bank_with([](auto& to) { to.tables.push_back({"items", to.state}); });
+  EXPECT_THAT(release_refusal(with_table, bank_app_of(1)), HasSubstr("lacks the table \"items\""));
+  EXPECT_THAT((refusal<MergedTags, PlainTags>()), HasSubstr("lacks $Merge.set on the field @0"));
+  EXPECT_EQ((refusal<PlainTags, MergedTags>()), "");
+  auto grouped = shop<OldItem>("2");
+  grouped.services[0].partition_by(
+      [](std::string_view key) { return key.substr(0, key.find('/')); });
+  EXPECT_THAT(release_refusal(shop<OldItem>("1"), grouped), HasSubstr("partition_by()"));
+}
+
+TEST(StoredNames, LetAServiceBeDroppedButNotRenamed) {
+  const auto first = shop<OldItem>("1", true);
+  const us::app renamed{.name = "shop", .services = {us::service{"store"}.kind<OldItem>("item")}};
+  EXPECT_THAT(release_refusal(first, renamed), HasSubstr("has moved to service store"));
+  ASSERT_EQ(release_refusal(first, bank_app_of(1)), "");
+  EXPECT_THAT(refusal(catalog_after({first, bank_app_of(1)}), shop<OldItem>("3")),
+              HasSubstr("\"range\" of service shop is missing"));
+}
+
+struct stocked_product : us::entity<Shelf> {
+  using messages = us::list<OldItem>;
+  void on(OldItem::Reader) {}
+};
+struct sending_cart : us::entity<Range> {
+  using requests = us::list<OldItem>;
+  void on(OldItem::Reader) { send<OldItem>(us::ref<stocked_product>{"tea"}); }
+};
+struct silent_cart : us::entity<Range> {
+  using requests = us::list<OldItem>;
+  void on(OldItem::Reader) {}
+};
+
+std::string setup_error(const us::service& only) try {
+  (void)us::make_program({.name = "shop", .services = {only}}, us::simulated_config("shop"));
+  return {};
+} catch (const std::invalid_argument& e) {
+  return e.what();
+}
+
+TEST(SendTargets, MustBeAddedTogetherWithTheirSender) {
+  us::service store{"shop"};
+  EXPECT_EQ(setup_error(store.add<silent_cart>("silent")), "");
+  EXPECT_THAT(setup_error(store.add<sending_cart>("cart")),
+              HasSubstr("stocked_product, which no service has added"));
+  EXPECT_EQ(setup_error(store.add<stocked_product>("product")), "");
 }
 
 TEST(SchemaRules, RejectADamagedCatalogAndBoundItsSize) {
@@ -179,6 +299,12 @@ TEST_F(SchemaCheck, RemembersAVersionThatWasRolledBack) {
   EXPECT_EQ(run("c", shop<OldItem>("1.1", true)), "");
   EXPECT_THAT(run("b", shop<RivalItem>("3")),
               HasSubstr("note @1 has changed its type from Bool to Text (stored by version 2)"));
+}
+
+TEST_F(SchemaCheck, LetsOnlyAKnownVersionLackAName) {
+  EXPECT_EQ(run("c", shop<OldItem>("1", true)), "");
+  EXPECT_EQ(run("c", shop<OldItem>("1")), "");
+  EXPECT_THAT(run("b", shop<NewItem>("1")), HasSubstr("of service shop is missing"));
 }
 
 TEST_F(SchemaCheck, StopsOneOfTwoRivalVersions) {

@@ -2,6 +2,7 @@
 # Two versions of some schemas, for the tests of upgrades.
 
 using Cxx = import "/capnp/c++.capnp";
+using Merge = import "/understudy/merge.capnp";
 $Cxx.namespace("versions");
 
 # -- The requests of versioned_bank.hpp. Both instantiations of a generic struct have the same type
@@ -93,6 +94,8 @@ struct RivalItem { id @0 :UInt8; note @1 :Text; }
 struct PresetItem { id @0 :UInt8 = 7; }
 struct RenamedItem { oldId @0 :UInt8; id @1 :UInt64; }
 struct UnionItem { union { id @0 :UInt8; urgent @1 :Bool; } }
+struct PlainTags { tags @0 :List(Text); }
+struct MergedTags { tags @0 :List(Text) $Merge.set; }
 struct Range { low @0 :UInt8; high @1 :UInt8; }
 struct SwappedRange { high @0 :UInt8; low @1 :UInt8; }
 struct ModeBox { modes @0 :List(OldMode); }

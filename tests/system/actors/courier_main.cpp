@@ -12,6 +12,7 @@ namespace {
 
 us::app courier_program() {
   auto built = courier_service("kv");
+  built.add<archive>("archive");
   // A record with a number crashes the periodic task.
   built.on<Ping, Pong>([](Ping::Reader) { return std::string{"poison"}; },
                        [](us::record<Pong>& poison, Ping::Reader ping, Pong::Builder) {

@@ -68,7 +68,7 @@ us::service upgraded_orders() {
   };
   auto service = order_shop::orders();
   auto& steps = us::detail::service_access::receivers(service).front().steps;
-  steps.insert(steps.begin() + 1, {"screen", logs("screened"), logs("screening undone")});
+  steps.insert(steps.begin() + 1, {"screen", "screen", logs("screened"), logs("screening undone")});
   return service;
 }
 

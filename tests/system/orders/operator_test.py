@@ -6,6 +6,7 @@ Usage: operator_test.py FLOWS_PROGRAM
 
 import json
 import os
+import re
 import subprocess
 import sys
 import urllib.parse
@@ -109,11 +110,19 @@ def test_large_event(cluster):
     check(b"limited to 8 MiB" in first[:1000], True, "the failure of an event with 12 MB of JSON")
 
 
+def release(cluster, variable):
+    """Restarts all nodes with the version that `variable` selects, which needs the operator's override."""
+    cluster.kill_all()
+    os.environ[variable] = "1"
+    cluster.start("a")
+    check(cluster.processes["a"].wait(60), 2, "the exit code of a refused release")
+    check("of service flows is missing" in cluster.output("a"), True, "the reason for the refusal")
+    cluster.start("abc", *re.findall(r"--accept-schema-change \w{8}", cluster.output("a"))[-1].split())
+
+
 def test_removed_type(cluster):
     call(cluster, "flows/breeder/b/Item", {"value": 1}, "endless")
-    cluster.kill_all()
-    os.environ["UNDERSTUDY_TEST_NO_BREEDER"] = "1"
-    cluster.start("abc")
+    release(cluster, "UNDERSTUDY_TEST_NO_BREEDER")
     shows(cluster, "status", "no running node has a handler for the pending work breeder @0x")
     call(cluster, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut", "value": 2}]}, "behind the unknown message")
     shows(cluster, "pending park breeder", "parked until")
@@ -126,8 +135,7 @@ def test_renamed_type(cluster):
     """The entities are only in the log, and the one of the type `drawer` was erased there."""
     for path in ("drawer/erased/Item", "drawer/erased/Reset", "box/kept/Item"):
         call(cluster, "flows/" + path, {})
-    cluster.kill_all()
-    cluster.start("abc", env={**os.environ, "UNDERSTUDY_TEST_RENAMES": "1"})
+    release(cluster, "UNDERSTUDY_TEST_RENAMES")
     shows(cluster, "status", "stores entities of the type box,")
     wait_for("no warning of the erased entity", lambda: "of the type drawer" not in command(cluster, "status"))
 

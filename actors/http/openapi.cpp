@@ -70,6 +70,15 @@ openapi_node integer_schema() {
   return {{"type", "integer"}, {"minimum", limits::min()}, {"maximum", limits::max()}};
 }
 
+/// Describes a 64-bit integer. The bounds apply only to a number, and the pattern only to a string.
+openapi_node wide_integer_schema(std::int64_t minimum, const char* pattern) {
+  return {{"type", openapi_node::array({"integer", "string"})},
+          {"minimum", minimum},
+          {"maximum", json_format::number_max},
+          {"pattern", pattern},
+          {"description", "A string from 2^53 on."}};
+}
+
 /// Converts types to JSON Schema, and collects the schemas of the structs that they refer to.
 class json_schema_writer {
  public:
@@ -147,10 +156,8 @@ class json_schema_writer {
       case kind::UINT8: return integer_schema<std::uint8_t>();
       case kind::UINT16: return integer_schema<std::uint16_t>();
       case kind::UINT32: return integer_schema<std::uint32_t>();
-      case kind::INT64:
-      case kind::UINT64:
-        return openapi_node::parse(
-            R"({"type": ["integer", "string"], "pattern": "^-?[0-9]+$", "description": "A string from 2^53 on."})");
+      case kind::INT64: return wide_integer_schema(-json_format::number_max, "^-?[0-9]+$");
+      case kind::UINT64: return wide_integer_schema(0, "^[0-9]+$");
       case kind::FLOAT32:
       case kind::FLOAT64:
         return openapi_node::parse(

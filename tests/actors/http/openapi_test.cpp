@@ -26,6 +26,9 @@ TEST(OpenApi, DescribesUnionsGroupsRenamedFieldsAndRecursion) {
       R"(["signed","unsigned","small","number","single","flag","greeting","color","pay","place"])");
   EXPECT_EQ(at("EverythingInput/additionalProperties"), "false");
   EXPECT_EQ(at("Everything/properties/signed/type"), R"(["integer","string"])");
+  EXPECT_EQ(at("EverythingInput/properties/signed/minimum"), "-9007199254740991");
+  EXPECT_EQ(at("EverythingInput/properties/signed/maximum"), "9007199254740991");
+  EXPECT_EQ(at("EverythingInput/properties/unsigned/minimum"), "0");
   EXPECT_EQ(at("Everything/properties/color/enum"), R"(["red","dark blue"])");
   EXPECT_EQ(at("Everything/properties/place/properties/x/minimum"), "-128");
   EXPECT_EQ(at("Everything/properties/hex/contentEncoding"), R"("base16")");

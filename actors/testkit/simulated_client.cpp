@@ -96,13 +96,18 @@ simulated_client::simulated_client(sim::node& host, std::string service, unsigne
     : node_(host), service_(std::move(service)), client_index_(client_index), target_(target) {}
 
 simulated_client::~simulated_client() {
+  // A suspended coroutine and the call that it awaits own each other.
+  for (const auto& each : *queued_) each->drop_callback();
   if (!connection_) return;
+  for (const auto& [sequence, each] : connection_->pending) each->drop_callback();
+  for (const auto& [number, each] : connection_->addressed) each->drop_callback();
   connection_->pending.clear();
   connection_->addressed.clear();
 }
 
 std::size_t simulated_client::pending_count() const {
-  return connection_ ? connection_->pending.size() + connection_->addressed.size() : 0;
+  return queued_->size() +
+         (connection_ ? connection_->pending.size() + connection_->addressed.size() : 0);
 }
 
 void simulated_client::connect() {
@@ -120,19 +125,43 @@ void simulated_client::connect() {
 }
 
 std::shared_ptr<detail::call_state> simulated_client::make_call() {
-  auto made = std::make_shared<detail::call_state>([&host = node_](detail::call_state& awaited) {
+  return std::make_shared<detail::call_state>([&host = node_](detail::call_state& awaited) {
     // Only a paused node takes longer than the request timeout.
     if (!host.run_until([&] { return awaited.is_complete(); }, std::chrono::minutes{1}))
       throw std::runtime_error{"the call at " + host.name() + " has no outcome after one minute"};
   });
-  if (!node_.running())
-    made->complete({outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down"});
-  return made;
+}
+
+bool simulated_client::reject_if_down(const call_list& calls) const {
+  if (node_.running()) return false;
+  for (const auto& each : calls)
+    each->complete({outcome_kind::rejected, message::Reason::NONE, node_.name() + " is down"});
+  return true;
+}
+
+void simulated_client::queue(call_list calls, std::function<void()> send) {
+  queued_->insert(queued_->end(), calls.begin(), calls.end());
+  sim::queue_event(
+      node_, [weak = std::weak_ptr{queued_}, calls = std::move(calls), send = std::move(send)] {
+        const auto queued = weak.lock();
+        if (!queued) return;
+        for (const auto& each : calls) std::erase(*queued, each);
+        send();
+      });
 }
 
 std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_request request) {
   auto started = make_call();
-  if (!node_.running()) return started;
+  if (sim::is_inside_actor(node_))
+    queue({started}, [this, started, request] { send_call(started, request); });
+  else
+    send_call(started, std::move(request));
+  return started;
+}
+
+void simulated_client::send_call(const std::shared_ptr<detail::call_state>& started,
+                                 detail::call_request request) {
+  if (reject_if_down({started})) return;
   connect();
   const auto number = ++connection_->addressed_count;
   connection_->addressed.emplace(number, started);
@@ -144,12 +173,15 @@ std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_re
           found.mapped()->complete(ended.result());
     });
   });
-  return started;
 }
 
 void simulated_client::start_watch(std::shared_ptr<detail::watch_state> watch) {
   if (!node_.running())
     throw std::invalid_argument{"cannot watch from " + node_.name() + ", which is down"};
+  if (sim::is_inside_actor(node_))
+    return queue({}, [this, watch] {
+      if (node_.running()) start_watch(watch);
+    });
   connect();
   node_.call([&] { connection_->transport->start_watch(std::move(watch)); });
 }
@@ -160,7 +192,28 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     throw std::invalid_argument{"only a request to an entity has a caller; omit on_behalf_of"};
   std::vector<std::shared_ptr<detail::call_state>> calls(builders.size());
   for (auto& each : calls) each = make_call();
-  if (!node_.running() || builders.empty()) return calls;
+  if (!sim::is_inside_actor(node_)) {
+    send_batch(calls, builders, options);
+    return calls;
+  }
+  // The builders may refer to the caller's stack, so they must run now.
+  std::vector<request_builder> copies;
+  for (const auto& build : builders) {
+    const auto built = std::make_shared<capnp::MallocMessageBuilder>();
+    build(built->initRoot<message::Request>());
+    copies.emplace_back([built](message::Request::Builder out) {
+      const auto request = built->getRoot<message::Request>().asReader();
+      out.setType(request.getType());
+      out.getBody().set(request.getBody());
+    });
+  }
+  queue(calls, [this, calls, copies, options] { send_batch(calls, copies, options); });
+  return calls;
+}
+
+void simulated_client::send_batch(const call_list& calls, std::span<const request_builder> builders,
+                                  const submit_options& options) {
+  if (calls.empty() || reject_if_down(calls)) return;
   connect();
   node_.call([&] {
     connection_->submitting = true;
@@ -179,7 +232,6 @@ std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     for (const auto& [sequence, result] : std::exchange(connection_->early_rejections, {}))
       connection_->complete(sequence, result);
   });
-  return calls;
 }
 
 }  // namespace understudy

@@ -11,6 +11,9 @@
 /// A call completes as done, rejected (certainly not executed) or unknown. If the client's node
 /// goes down, the pending calls complete as unknown, as for a real client whose connection breaks.
 /// A call from a node that is down is rejected. A watch ends when its node goes down.
+///
+/// A callback or a coroutine may call and watch. Such a call starts as a further event at the same
+/// virtual time, because the simulation runs only one node at a time.
 
 #include <understudy/caller.hpp>
 #include <understudy/service.hpp>
@@ -83,9 +86,17 @@ class simulated_client final : public caller, private detail::call_transport {
 
  private:
   struct connection;
+  using call_list = std::vector<std::shared_ptr<detail::call_state>>;
 
   std::vector<std::shared_ptr<detail::call_state>> submit(std::span<const request_builder> builders,
                                                           const submit_options& options);
+  void send_batch(const call_list& calls, std::span<const request_builder> builders,
+                  const submit_options& options);
+  void send_call(const std::shared_ptr<detail::call_state>& started, detail::call_request request);
+  /// Runs `send`, which starts `calls`, after the running actor has returned.
+  void queue(call_list calls, std::function<void()> send);
+  /// Returns true, and rejects `calls`, if the node is down.
+  bool reject_if_down(const call_list& calls) const;
   void connect();
   /// Returns a pending call whose wait() advances the simulation.
   std::shared_ptr<detail::call_state> make_call();
@@ -101,6 +112,9 @@ class simulated_client final : public caller, private detail::call_transport {
   partitioning partitions_;
   std::uint64_t connection_count_ = 0;
   std::shared_ptr<connection> connection_;
+  /// The calls that wait in queue(). The events hold weak pointers, because they can outlive the
+  /// client.
+  std::shared_ptr<call_list> queued_ = std::make_shared<call_list>();
 };
 
 }  // namespace understudy

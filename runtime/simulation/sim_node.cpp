@@ -250,6 +250,14 @@ void node::call(const std::function<void()>& f) {
   run_iteration(f);
 }
 
+bool is_inside_actor(const node& any) {
+  return any.world_.in_iteration_;
+}
+
+void queue_event(node& any, std::function<void()> f) {
+  any.world_.schedule_call(duration{0}, std::move(f));
+}
+
 bool node::run_until(const std::function<bool()>& done, duration limit) {
   return world_.run_until(done, limit);
 }

@@ -146,6 +146,8 @@ class node {
 
  private:
   friend class world;
+  friend bool is_inside_actor(const node& any);
+  friend void queue_event(node& any, std::function<void()> f);
   friend void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
 
   enum class exit_kind { power_loss, process_crash, graceful };
@@ -192,5 +194,13 @@ class node {
 /// node reject all writes that add data, and nullopt removes the limit. Messages and timers may
 /// add 4 KiB more. The limit takes effect with the next heartbeat, and survives restarts.
 void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
+
+/// Returns true while an actor runs on some node of the simulation to which `any` belongs.
+/// node::call() and node::spawn() are not allowed then.
+/// @internal
+bool is_inside_actor(const node& any);
+/// Runs `f` as an event of that simulation, at the current time and outside all actors.
+/// @internal
+void queue_event(node& any, std::function<void()> f);
 
 }  // namespace understudy::sim

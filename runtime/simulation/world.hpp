@@ -116,6 +116,7 @@ class world {
 
  private:
   friend void understudy::simulate_work(duration length);
+  friend bool is_inside_actor(const node& any);
 
   /// Advances the time within the running iteration of `process`. See simulate_work().
   void spend_time(incarnation& process, duration length);

@@ -114,6 +114,7 @@ struct EntitySummary {
     name @0 :Text;
     id @1 :UInt64;           # Unique in the partition. A table that is cleared gets a new id.
     size @2 :UInt64;
+    highestErased @3 :Data;  # The highest key that was erased under this id.
   }
 }
 
@@ -192,6 +193,7 @@ struct Invoke {
   idempotencyKey @6 :UInt64; # With acceptsLateReply: determines the id of the open request, unless 0.
   resume @7 :Text;           # If set, runs no handler, and reads the LateReply of the request with this id.
   cancels @8 :Bool;          # With `resume`: cancels the request first, if it is still open.
+  pageBytesMax @9 :UInt32;   # Unless 0, a page of a table ends once its rows have this size.
 }
 
 struct LateReply {

@@ -18,9 +18,12 @@ namespace {
 /// mailbox cannot grow faster than the actor reads.
 class actor_subscription final : public subscription {
  public:
-  actor_subscription(caf::actor_addr host, std::shared_ptr<detail::watch_state> watch,
+  actor_subscription(node_actor& host, std::shared_ptr<detail::watch_state> watch,
                      std::weak_ptr<const bool> lifetime)
-      : host_(std::move(host)), watch_(std::move(watch)), lifetime_(std::move(lifetime)) {}
+      : host_(host.address()),
+        log_(host.node().ports.log),
+        watch_(std::move(watch)),
+        lifetime_(std::move(lifetime)) {}
 
   /// The watch of a state shows the last known state while it is stale.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
@@ -31,13 +34,17 @@ class actor_subscription final : public subscription {
     return true;
   }
   void end(const call_outcome& rejection) override {
-    post(caf::actor_cast<caf::actor>(host_),
-         task{[watch = watch_, rejection] { watch->end(rejection); }});
+    post(caf::actor_cast<caf::actor>(host_), task{[watch = watch_, log = log_, rejection] {
+           watch->end(rejection, [&](const std::string& line) {
+             log->write(severity::warning, "watch_ended", {{"reason", line}});
+           });
+         }});
   }
   bool is_closed() const override { return watch_->is_cancelled || lifetime_.expired(); }
 
  private:
   caf::actor_addr host_;
+  std::shared_ptr<log_sink> log_;
   std::shared_ptr<detail::watch_state> watch_;
   std::weak_ptr<const bool> lifetime_;
   std::shared_ptr<const watched_value> last_state_;
@@ -178,7 +185,7 @@ void actor_transport::route(detail::call_request request,
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  subscribe(watch->read, std::make_shared<actor_subscription>(host_.address(), watch, lifetime_));
+  subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, lifetime_));
 }
 
 void actor_transport::subscribe(detail::call_request read,

@@ -15,6 +15,9 @@
 
 namespace understudy {
 
+/// The maximum size of the JSON of one server-sent event.
+constexpr std::uint32_t event_json_bytes_max = 8u << 20;
+
 /// One result of a watched read. All watchers of the read receive the same object.
 struct watched_value {
   /// The serialized state or reply. Empty if the entity does not exist, and if `is_stale` is true.
@@ -24,6 +27,7 @@ struct watched_value {
   std::optional<std::string> cursor = {};  ///< For a stream: the position after this reply.
   /// Lets HTTP watchers share one encoding of the value. Accessed only in the hub's context.
   mutable std::optional<std::string> encoded = {};
+  mutable std::string encoding_error = {};  ///< Set with `encoded` if the value fits no event.
 };
 
 /// One watcher of one read. The hub owns the subscription, and calls the member functions in the
@@ -35,6 +39,9 @@ class subscription : public std::enable_shared_from_this<subscription> {
   /// Passes a new value to the watcher. Returns false if the watcher cannot take the value now. The
   /// hub then offers nothing more until it receives `resume_watch`.
   virtual bool offer(const std::shared_ptr<const watched_value>& value) = 0;
+  /// Returns true if a page of a stream is too large for this watcher. The hub then repeats the
+  /// query with smaller pages, and offers a page of one row in any case.
+  virtual bool needs_smaller_page(const watched_value& /*page*/) const { return false; }
   /// Reports that the watched query was rejected. The hub then destroys the subscription.
   virtual void end(const call_outcome& /*rejection*/) {}
   virtual bool is_closed() const = 0;

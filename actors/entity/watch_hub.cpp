@@ -37,6 +37,11 @@ constexpr std::size_t lane_batch_max = 32;
 constexpr duration watch_poll_interval = 100ms;
 constexpr duration watch_retry_delay = 250ms;
 constexpr unsigned ticks_per_keep_alive = 5;
+/// The values of Invoke.pageBytesMax for the second and the last attempt at a page. A byte of text
+/// or data takes up to six bytes of JSON, so a small page fits into an event even if it ends with a
+/// row of 1 MiB.
+constexpr std::uint32_t small_page_bytes = event_json_bytes_max / 6 - (1u << 20);
+constexpr std::uint32_t single_row_page_bytes = 1;
 
 duration times(duration unit, std::size_t count) {
   return unit * static_cast<std::int64_t>(count);
@@ -75,6 +80,10 @@ struct repeated_read {
 
   message::Invoke::Reader invoke() const {
     return capnp::readMessageUnchecked<message::Invoke>(as_words(canonical).begin());
+  }
+  /// Returns true if `slot` is ready for the latest result, which has `digest`, and lacks it.
+  bool is_due(const watcher_slot& slot, std::uint64_t digest) const {
+    return !slot.is_blocked() && slot.digest != digest && slot.first_read <= reads_finished;
   }
   bool has_ready_watcher() const {
     return !std::ranges::all_of(watchers, &watcher_slot::is_blocked);
@@ -402,8 +411,21 @@ class watch_hub final : public node_actor {
     const auto asked = cursor_in(read.invoke().getBody(), read.handler->request);
     value->cursor = cursor_in(*root, read.handler->reply);
     if (value->cursor->empty()) value->cursor = asked;
+    const auto digest = digest_of_value(*value);
+    const auto page_bytes = read.invoke().getPageBytesMax();
+    if (page_bytes != single_row_page_bytes)
+      move_watchers(read, asked, page_bytes == 0 ? small_page_bytes : single_row_page_bytes,
+                    [&](const watcher_slot& slot) {
+                      return read.is_due(slot, digest) && slot.target->needs_smaller_page(*value);
+                    });
     const auto notified = offer_to_all(read, value);
-    if (*value->cursor != asked) advance_stream(read, *value);
+    const bool is_at_end = *value->cursor == asked;
+    if (!is_at_end || page_bytes != 0)
+      move_watchers(read, *value->cursor, is_at_end ? 0 : page_bytes,
+                    [&](const watcher_slot& slot) {
+                      return slot.digest == digest ||
+                             (slot.is_blocked() && mutant(bug::cursor_watch_skips_page));
+                    });
     return notified;
   }
 
@@ -412,8 +434,7 @@ class watch_hub final : public node_actor {
     const auto digest = digest_of_value(*value);
     std::size_t notified = 0;
     for (auto& each : read.watchers) {
-      if (each.is_blocked() || each.digest == digest || each.first_read > read.reads_finished)
-        continue;
+      if (!read.is_due(each, digest)) continue;
       if (each.target->offer(value)) {
         each.digest = digest;
         ++notified;
@@ -424,19 +445,22 @@ class watch_hub final : public node_actor {
     return notified;
   }
 
-  /// Moves the watchers that have taken `page` to the read with the page's cursor.
-  void advance_stream(repeated_read& read, const watched_value& page) {
+  /// Moves the selected watchers of a stream to the read with `cursor` and `page_bytes`, which must
+  /// be another read.
+  template <class Predicate>
+  void move_watchers(repeated_read& read, const std::string& cursor, std::uint32_t page_bytes,
+                     Predicate is_selected) {
+    if (std::ranges::none_of(read.watchers, is_selected)) return;
     capnp::MallocMessageBuilder copy{64};
     copy.setRoot(read.invoke());
-    const auto invoke = copy.getRoot<message::Invoke>();
-    set_cursor(invoke, *read.handler, *page.cursor);
+    auto invoke = copy.getRoot<message::Invoke>();
+    set_cursor(invoke, *read.handler, cursor);
+    invoke.setPageBytesMax(page_bytes);
     auto& next = find_or_add(*read.record, invoke.asReader(), read.kind, read.handler);
-    const auto digest = digest_of_value(page);
     remove_watchers(read, [&](const watcher_slot& slot) {
-      const bool has_page =
-          slot.digest == digest || (slot.is_blocked() && mutant(bug::cursor_watch_skips_page));
-      if (has_page) next.watchers.push_back({slot.target, 0, digest});
-      return has_page;
+      if (!is_selected(slot)) return false;
+      next.watchers.push_back({slot.target, slot.digest ? 0 : next.reads_started + 1, slot.digest});
+      return true;
     });
     mark_dirty(next);
   }

@@ -17,6 +17,8 @@
 ///   partition's watchers that their value is stale.
 /// - Backpressure: the hub keeps no results. A watcher that cannot take a result stays at its read,
 ///   which runs again when the watcher is ready. A stream therefore skips nothing.
+/// - A watcher for which a page is too large moves to a read with smaller pages, until it has
+///   reached the end of the stream.
 /// - The hub sends at most 4,000 notifications per second for one entity, and makes about 5,000
 ///   reads and notifications in total, so watchers cannot take the CPU from writes. Waits for a
 ///   reply are exempt, because they read only about twice for each call.

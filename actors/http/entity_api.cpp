@@ -82,12 +82,19 @@ class event_stream final : public subscription {
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
     if (is_closed()) return false;
+    // The next page would leave a gap in the stream. A browser that reconnects gets an error
+    // status for the same page, and so stops.
+    if (value->cursor && needs_smaller_page(*value)) {
+      end({outcome_kind::rejected, message::Reason::FAILED, value->encoding_error});
+      *has_ended_ = true;
+      return false;
+    }
     start();
-    if (!value->encoded) value->encoded = encode(*value);
-    const bool is_sent = reply_.write(*value->encoded) == http_stream_state::open;
-    // The next page would leave a gap in the stream.
-    if (value->cursor && value->encoded->starts_with("event: failure")) *has_ended_ = true;
-    return is_sent;
+    return reply_.write(event_of(*value)) == http_stream_state::open;
+  }
+  bool needs_smaller_page(const watched_value& page) const override {
+    (void)event_of(page);
+    return !page.encoding_error.empty();
   }
   void end(const call_outcome& rejection) override {
     const auto response = rejected_response(rejection.reason, rejection.text);
@@ -103,6 +110,11 @@ class event_stream final : public subscription {
   }
 
  private:
+  const std::string& event_of(const watched_value& value) const {
+    if (!value.encoded) value.encoded = encode(value);
+    return *value.encoded;
+  }
+
   std::string encode(const watched_value& value) const try {
     if (value.is_stale) return "event: stale\ndata: {}\n\n";
     KJ_REQUIRE(
@@ -111,15 +123,15 @@ class event_stream final : public subscription {
     return (value.cursor ? "id: " + *value.cursor + "\n" : "") +
            "data: " + (value.bytes.empty() ? "null" : bounded_json(value.bytes)) + "\n\n";
   } catch (const kj::Exception& e) {
-    return "event: failure\ndata: " +
-           to_json(std::string{"the value has no JSON form: "} + e.getDescription().cStr()) +
-           "\n\n";
+    value.encoding_error = std::string{"the value has no JSON form: "} + e.getDescription().cStr();
+    return "event: failure\ndata: " + to_json(value.encoding_error) + "\n\n";
   }
 
   /// Runs on the event loop, so the size is bounded.
   std::string bounded_json(std::string_view bytes) const {
     capnp::FlatArrayMessageReader reader{as_words(bytes), record_reader_options()};
-    auto json = to_bounded_json(reader.getRoot<capnp::DynamicStruct>(schema_), 8u << 20);
+    auto json =
+        to_bounded_json(reader.getRoot<capnp::DynamicStruct>(schema_), event_json_bytes_max);
     KJ_REQUIRE(json.has_value(),
                "an event is limited to 8 MiB of JSON; watch a query with a smaller reply");
     return std::move(*json);

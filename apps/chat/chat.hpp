@@ -1,5 +1,5 @@
 #pragma once
-/// Chat rooms with their full history, and with presence that expires.
+/// Chat rooms with their last 10,000 posts, and with presence that expires.
 
 #include <understudy/entity.hpp>
 
@@ -22,12 +22,14 @@ struct room : us::entity<Room> {
     post.setText(say.getText());
     if (!caller().name.empty()) post.setAuthor(caller().name);
     post.setSentMs(now_ms());
+    rows<Post>().trim(10'000);
   }
-  // Request and reply have a `cursor`, so a watch of this query is a stream without gaps.
+  // Request and reply have a `cursor`, so a watch of this query is a stream of all posts.
   void on(Since::Reader since, Posts::Builder out) const {
     const auto page = rows<Post>().after(since.getCursor(), 100);
     page.copy_to(out.initPosts(page.size()));
     out.setCursor(page.cursor());
+    out.setHasGap(page.has_gap());
   }
 
   void on(Here::Reader) {

@@ -3,6 +3,8 @@
 #include <understudy/record.hpp>
 #include <understudy/service.hpp>
 
+#include "runtime/service/receiver_info.hpp"
+
 #include <algorithm>
 #include <cctype>
 #include <stdexcept>
@@ -96,9 +98,13 @@ void watch_state::deliver(std::string_view bytes, bool is_stale) const {
   notify(reader.getRoot<capnp::AnyPointer>(), is_stale, nullptr);
 }
 
-void watch_state::end(const call_outcome& rejection) {
+void watch_state::end(const call_outcome& rejection,
+                      const std::function<void(const std::string&)>& log) {
   const std::lock_guard lock{delivery_mutex};
-  if (!is_cancelled.exchange(true)) notify({}, /*is_stale=*/true, &rejection);
+  if (is_cancelled.exchange(true)) return;
+  if (sees_ending) return notify({}, /*is_stale=*/true, &rejection);
+  log("the watch of " + class_name(read.to.receiver_class) + " " + quote_key(read.to.key) +
+      " has ended: " + rejection.text);
 }
 
 void watch_state::cancel() {

@@ -97,12 +97,14 @@ struct watch_state {
   std::function<void(capnp::AnyPointer::Reader state, bool is_stale, const call_outcome* ending)>
       notify;
   std::atomic<bool> is_cancelled{false};
+  bool sees_ending = true;  ///< False if the user's callback takes only a Reader.
 
   /// Calls `notify` with the serialized state `bytes`, unless the watch is cancelled. Empty bytes
   /// mean that the entity does not exist.
   void deliver(std::string_view bytes, bool is_stale) const;
   /// Cancels the watch, and calls `notify` for the last time, with the rejection of the query.
-  void end(const call_outcome& rejection);
+  /// Passes a sentence to `log` instead if the user's callback cannot see the rejection.
+  void end(const call_outcome& rejection, const std::function<void(const std::string&)>& log);
   /// Sets `is_cancelled`, and waits until `notify` has returned if another thread is running it.
   void cancel();
 

@@ -40,6 +40,8 @@ namespace understudy::entities {
 namespace {
 
 constexpr std::size_t page_rows_max = 10'000;
+/// Even with the longest keys, this many deletions stay below the smallest limit of a handler.
+constexpr std::uint64_t trimmed_rows_max = 1000;
 /// The memory that the handler holds for each row that it opens, beside the key and the value.
 constexpr std::size_t open_row_bytes = 320;
 
@@ -57,13 +59,16 @@ std::string end_of_keys() {
 }  // namespace
 
 staged_table::staged_table(outbox& records, std::string_view owner, detail::staged_state& state,
-                           std::string name, std::uint64_t id, std::uint64_t size)
+                           std::string name, message::EntitySummary::Table::Reader stored,
+                           std::size_t page_bytes_max)
     : records_(records),
       owner_(owner),
       state_(state),
       name_(std::move(name)),
-      size_(size),
-      generations_{{.id = id, .is_stored = id != 0}} {}
+      size_(stored.getSize()),
+      highest_erased_(text_of(stored.getHighestErased())),
+      page_bytes_max_(page_bytes_max == 0 ? SIZE_MAX : page_bytes_max),
+      generations_{{.id = stored.getId(), .is_stored = stored.getId() != 0}} {}
 
 // -- Reading
 
@@ -97,6 +102,7 @@ std::string staged_table::cursor_at(std::string_view key) const {
 detail::raw_page staged_table::read_from(std::string_view cursor, bool is_reverse,
                                          std::size_t limit) {
   key_range keys{"", end_of_keys(), is_reverse};
+  bool has_gap = false;
   if (!cursor.empty()) {
     const auto tag = cursor_tag();
     const auto digits = cursor.substr(std::min(cursor.size(), tag.size()));
@@ -106,10 +112,21 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
                      " of this entity; start with an empty cursor"};
     const std::string position{key.begin(), key.end()};
     (is_reverse ? keys.to : keys.from) = is_reverse ? position : position + '\0';
+    has_gap = !is_reverse && has_gap_after(position);
   }
   auto page = read(std::move(keys), limit);
-  if (page.rows.empty()) page.cursor = cursor;
+  if (page.rows.empty())
+    page.cursor = cursor.empty() && !is_reverse ? cursor_tag() : std::string{cursor};
+  page.has_gap = has_gap;
   return page;
+}
+
+/// Suppose that rows 1 to 18 were trimmed. A reader at row 19 or later still finds a row at or
+/// before its position. A reader at row 18 finds none, but no later row was erased. Every other
+/// reader, including one from before a clear(), may have missed rows.
+bool staged_table::has_gap_after(const std::string& position) {
+  return position != highest_erased_ &&
+         first_keys({"", position + '\0', /*is_reverse=*/true}, 1).empty();
 }
 
 detail::raw_page staged_table::read_between(std::string_view from, std::string_view to,
@@ -123,12 +140,13 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit) {
                                name_, page_rows_max, limit)};
   detail::raw_page page;
   std::size_t bytes = 0;
+  const auto bytes_max =
+      std::min<std::size_t>(page_bytes_max_, records_.environment().limits().handler_bytes / 4);
   for (auto& key : first_keys(keys, limit + 1)) {
-    page.has_more =
-        page.rows.size() == limit || bytes >= records_.environment().limits().handler_bytes / 4;
+    page.has_more = page.rows.size() == limit || bytes >= bytes_max;
     if (page.has_more) break;
     const auto row = find(key).value();
-    bytes += row.targetSize().wordCount * sizeof(capnp::word);
+    bytes += key.size() + row.targetSize().wordCount * sizeof(capnp::word);
     page.rows.emplace_back(std::move(key), row);
   }
   if (!page.rows.empty()) page.cursor = cursor_at(page.rows.back().first);
@@ -176,14 +194,28 @@ capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
 }
 
 void staged_table::erase(std::string_view key) {
-  if (!find(key)) return;
-  generations_.back().changes[std::string{key}] = nullptr;
+  if (find(key)) erase_existing(std::string{key});
+}
+
+void staged_table::trim(std::uint64_t rows_kept) {
+  if (size_ <= rows_kept) return;
+  for (const auto& key :
+       first_keys({"", end_of_keys()}, std::min(size_ - rows_kept, trimmed_rows_max))) {
+    charge_.add(open_row_bytes + key.size());
+    erase_existing(key);
+  }
+}
+
+void staged_table::erase_existing(const std::string& key) {
+  generations_.back().changes[key] = nullptr;
+  if (key > highest_erased_) highest_erased_ = key;
   --size_;
 }
 
 void staged_table::clear() {
   if (id() != 0) generations_.emplace_back();
   size_ = 0;
+  highest_erased_.clear();
 }
 
 std::uint64_t staged_table::pin_for_fan_out() {
@@ -218,6 +250,13 @@ void staged_table::commit() {
     }
     if (is_retired && (each.is_stored || each.is_pinned)) start_sweep(records_, each.id);
   }
+}
+
+void staged_table::write_summary(message::EntitySummary::Table::Builder out) const {
+  out.setName(name_);
+  out.setId(id());
+  out.setSize(size_);
+  if (!highest_erased_.empty()) out.setHighestErased(data_of(highest_erased_));
 }
 
 }  // namespace understudy::entities

@@ -7,7 +7,8 @@
 /// the sweep cannot erase them.
 ///
 /// A cursor is a tag that names the entity and the table, followed by the row's key in hexadecimal.
-/// The cursor does not contain the id, and so outlives a clear().
+/// The cursor does not contain the id, and so outlives a clear(). The tag alone is the cursor of a
+/// reader that has found the table empty.
 
 #include "runtime/entity/outbox.hpp"
 #include "runtime/entity/table_access.hpp"
@@ -20,10 +21,11 @@ namespace understudy::entities {
 
 class staged_table final : public detail::table_access {
  public:
-  /// `owner` is the entity's owner_name(). `id` is 0 for a table without stored rows. Writing a row
-  /// creates `state`.
+  /// `owner` is the entity's owner_name(). `stored` is empty for a table without stored rows.
+  /// Writing a row creates `state`. For `page_bytes_max`, see Invoke.pageBytesMax.
   staged_table(outbox& records, std::string_view owner, detail::staged_state& state,
-               std::string name, std::uint64_t id, std::uint64_t size);
+               std::string name, message::EntitySummary::Table::Reader stored,
+               std::size_t page_bytes_max);
 
   std::uint64_t size() const override { return size_; }
   std::optional<capnp::AnyPointer::Reader> find(std::string_view key) override;
@@ -34,6 +36,7 @@ class staged_table final : public detail::table_access {
   capnp::AnyPointer::Builder edit(std::string_view key) override;
   std::string next_key() override { return sortable_hex(records_.next_serial()); }
   void erase(std::string_view key) override;
+  void trim(std::uint64_t rows_kept) override;
   void clear() override;
   std::uint64_t pin_for_fan_out() override;
 
@@ -49,6 +52,8 @@ class staged_table final : public detail::table_access {
   std::size_t check_changes() const;
   /// Writes the changes. Call after the fan-outs have been queued.
   void commit();
+  /// Writes the table's entry in the entity's summary.
+  void write_summary(message::EntitySummary::Table::Builder out) const;
 
  private:
   /// The rows under one id.
@@ -64,13 +69,17 @@ class staged_table final : public detail::table_access {
   detail::raw_page read(key_range keys, std::size_t limit);
   std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
   std::string cursor_tag() const;
+  bool has_gap_after(const std::string& position);
   void assign_id();
+  void erase_existing(const std::string& key);
 
   outbox& records_;
   std::string_view owner_;
   detail::staged_state& state_;
   std::string name_;
   std::uint64_t size_;
+  std::string highest_erased_;
+  std::size_t page_bytes_max_;
   std::vector<generation> generations_;  ///< The last is the current one.
   // All Readers and Builders stay valid until the handler returns.
   std::list<stored_record<capnp::AnyPointer>> loaded_;

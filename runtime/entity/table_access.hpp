@@ -31,6 +31,7 @@ struct raw_page {
   std::vector<std::pair<std::string, capnp::AnyPointer::Reader>> rows = {};
   std::string cursor = {};
   bool has_more = false;
+  bool has_gap = false;
 };
 
 class table_access {
@@ -43,6 +44,7 @@ class table_access {
   virtual capnp::AnyPointer::Builder edit(std::string_view key) = 0;
   virtual std::string next_key() = 0;
   virtual void erase(std::string_view key) = 0;
+  virtual void trim(std::uint64_t rows_kept) = 0;
   virtual void clear() = 0;
   /// Returns the id of the current rows for a fan-out, which sees them even after a clear().
   virtual std::uint64_t pin_for_fan_out() = 0;

@@ -59,7 +59,9 @@ class embedded_transport::program_subscription final : public subscription {
     return true;
   }
   void end(const call_outcome& rejection) override {
-    transport_->post_callback([watch = watch_->state, rejection] { watch->end(rejection); });
+    transport_->post_callback([transport = transport_, watch = watch_->state, rejection] {
+      watch->end(rejection, transport->log_error_);
+    });
   }
   bool is_closed() const override {
     return watch_->state->is_cancelled || host_lifetime_.expired();
@@ -217,8 +219,12 @@ void embedded_transport::start_watch(std::shared_ptr<detail::watch_state> watch)
   if (!entity_classes_.contains(to.receiver_class))
     throw rejected{"the program has no entity type " + detail::class_name(to.receiver_class)};
   detail::check_entity_key(to.key);
-  const std::lock_guard lock{mutex_};
-  if (is_closed_) return;
+  std::unique_lock lock{mutex_};
+  if (is_closed_) {
+    const call_outcome refused{outcome_kind::rejected, message::Reason::STOPPING, refusal_};
+    lock.unlock();
+    return run_guarded([&] { watch->end(refused, log_error_); });
+  }
   if (watches_.size() == watches_.capacity())
     std::erase_if(watches_, [](const auto& each) { return each->state->is_cancelled.load(); });
   post(host_, watches_.emplace_back(new program_watch{std::move(watch)}));

@@ -98,7 +98,8 @@ class call_result {
 
   /// Calls `f(call_result)` when the call completes, or immediately if the call is complete.
   /// Replaces an earlier callback. In an actor, `f` runs in that actor's context,
-  /// and does not run if the actor has terminated. In a simulation, `f` must not access the nodes.
+  /// and does not run if the actor has terminated. In a simulation, `f` may call and watch,
+  /// but must not wait or access the nodes.
   template <class F>
   void then(F f) const {
     // The state owns the callback, so a strong reference in the callback would form a cycle.
@@ -288,7 +289,8 @@ class caller {
   /// @param of the entity, which need not exist yet.
   /// @param fill a function `fill(Request::Builder)` that writes the first request.
   /// @param f a function `f(Reply::Reader)`, or `f(const update<Reply>&)` to learn also whether the
-  ///   watch is stale or has ended.
+  ///   watch is stale or has ended. With the first form, the reason for the end goes to the
+  ///   log of the node, or to `client_options::on_error`.
   /// @param on_behalf_of see submit_options::on_behalf_of.
   /// @throws std::invalid_argument as the other overload does.
   template <class Request, class T, class Fill, class F>
@@ -329,6 +331,7 @@ class caller {
   watch_handle watch_read(detail::call_request read, F f) {
     auto watching = std::make_shared<detail::watch_state>();
     watching->read = std::move(read);
+    watching->sees_ending = !std::is_invocable_v<const F&, typename State::Reader>;
     watching->notify = [f = std::move(f)](capnp::AnyPointer::Reader root, bool is_stale,
                                           const call_outcome* ending) {
       const update<State> changed{root, is_stale, ending};

@@ -75,13 +75,14 @@ struct row {
 };
 
 /// The result of a range read: a vector of rows in the order of reading. A page ends early once its
-/// rows have 4 MiB, so use has_more() and not the size to detect the end.
+/// rows have 4 MiB, or sooner if a stream needs smaller events, so use has_more() and not the size
+/// to detect the end.
 template <class Row>
 class row_page {
  public:
   /// @internal Gives the rows of `page` their type.
   explicit row_page(detail::raw_page page)
-      : cursor_(std::move(page.cursor)), has_more_(page.has_more) {
+      : cursor_(std::move(page.cursor)), has_more_(page.has_more), has_gap_(page.has_gap) {
     for (auto& [key, value] : page.rows)
       rows_.push_back({std::move(key), value.template getAs<Row>()});
   }
@@ -100,6 +101,10 @@ class row_page {
   const std::string& cursor() const { return cursor_; }
   /// Returns true if the range has further rows.
   bool has_more() const { return has_more_; }
+  /// For table_reader::after(): returns true if the given cursor lies before the start of the
+  /// table, so that the reader may have missed deleted rows. A table that has been empty keeps no
+  /// record of its former rows, so all their cursors have a gap. An empty cursor never has a gap.
+  bool has_gap() const { return has_gap_; }
   /// Copies the rows into `list`, which must have size() elements.
   void copy_to(typename capnp::List<Row>::Builder list) const {
     for (unsigned i = 0; i < size(); ++i) list.setWithCaveats(i, rows_[i].value);
@@ -109,6 +114,7 @@ class row_page {
   std::vector<row<Row>> rows_;
   std::string cursor_;
   bool has_more_;
+  bool has_gap_;
 };
 
 /// Reads one table, including the changes that the running handler has made. See entity::rows().
@@ -179,6 +185,9 @@ class table_writer : public table_reader<Row> {
   std::string next_key() const { return this->access().next_key(); }
   /// Deletes the row `key`, if it exists.
   void erase(text_view key) const { this->access().erase(key); }
+  /// Deletes the first rows until `rows_kept` are left. One call deletes at most 1,000 rows, so
+  /// that a long table cannot make the handler exceed its limits. See row_page::has_gap().
+  void trim(std::uint64_t rows_kept) const { this->access().trim(rows_kept); }
   /// Deletes all rows at once. Their memory is freed in the background.
   void clear() const { this->access().clear(); }
 };

@@ -108,7 +108,9 @@ bool watch_runner::report_if_final(const attempt_result& failed) {
   const auto& text = failed.outcome.text;
   const auto reason = failed.outcome.reason;
   if (!failed.is_retryable && watch_->read.body && reason != message::Reason::UNREACHABLE)
-    access_.run_callback([&] { watch_->end(failed.outcome); });
+    access_.run_callback([&] {
+      watch_->end(failed.outcome, [this](const std::string& line) { access_.report_error(line); });
+    });
   else if (!failed.is_retryable && std::exchange(reported_error_, text) != text)
     access_.report_error("cannot watch " + detail::class_name(read_.to.receiver_class) + ": " +
                          text);

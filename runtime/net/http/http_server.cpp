@@ -490,6 +490,15 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
   return response;
 }
 
+/// Returns a complete stream that makes a browser reconnect after a second. `reason` is one line of
+/// JSON.
+http_response stale_stream_response(const std::string& reason) {
+  return {200,
+          "retry: 1000\n\nevent: stale\ndata: " + reason + "\n\n",
+          "text/event-stream",
+          {{"Cache-Control", "no-store"}}};
+}
+
 /// Serves one client. KJ's server parses the requests and calls request() for one request at a
 /// time. The connection reads the body, calls the handler, and sends the handler's response.
 class http_connection final : private kj::HttpService, private kj::HttpServerCallbacks {
@@ -541,6 +550,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (!decode_target(target, request_))
       return channel_.fail(http_error(400, "the URL is malformed"));
     cors_ = settings_.cors_headers_for(request_);
+    is_watch_ = method == kj::HttpMethod::GET && is_service_request(request_) &&
+                accepts_event_stream(request_);
     // A preflight has no login, and so must not keep its connection.
     if (method == kj::HttpMethod::OPTIONS) return channel_.fail(preflight_response(cors_));
     request_.peer = identity_.peer;
@@ -548,7 +559,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (!cors_.empty() && !check_origin(request_.headers, settings_.uses_tls()).empty())
       drop_ambient_login(request_);
     if (const auto* users = settings_.users())
-      if (auto refusal = log_in(*users)) return channel_.fail(with_cors(std::move(*refusal)));
+      if (auto refusal = log_in(*users)) return channel_.fail(for_client(std::move(*refusal)));
     if (!has_logged_in()) channel_.end_after_request();
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
@@ -585,7 +596,9 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     return std::nullopt;
   }
 
-  http_response with_cors(http_response response) const {
+  /// Adds the CORS headers, and keeps a temporary failure from ending a watch.
+  http_response for_client(http_response response) const {
+    if (is_watch_ && response.status == 503) response = stale_stream_response(response.body);
     response.headers.insert(cors_.begin(), cors_.end());
     return response;
   }
@@ -720,7 +733,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       return changed.then([this, &out] { return await_response(out); });
     }
     const bool is_complete = exchange_->state == phase::responded;
-    auto response = with_cors(std::move(exchange_->response));
+    auto response = for_client(std::move(exchange_->response));
     lock.unlock();
     // The channel copies the body.
     enter(entry_->state == table_.streaming ? table_.streaming : table_.responding,
@@ -746,11 +759,11 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
     if (table_.count(table_.streaming) >= table_.streams_max())
       return channel_.fail(
-          with_cors(http_error(503, "this node has reached its limit of " +
-                                        std::to_string(table_.streams_max()) + " watches")));
+          for_client(http_error(503, "this node has reached its limit of " +
+                                         std::to_string(table_.streams_max()) + " watches")));
     if (const auto user = entry_->share)
       if (auto refusal = table_.claim_share(entry_, *user, role_, true))
-        return channel_.fail(with_cors(std::move(*refusal)));
+        return channel_.fail(for_client(std::move(*refusal)));
     table_.update(entry_, table_.streaming, 0);
     exchange_->on_change = [this] { on_exchange_changed(); };
     channel_.end_after_request();
@@ -815,6 +828,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   http_request request_;
   http_headers cors_;  ///< The CORS headers for the response to the current request.
   bool is_head_ = false;
+  bool is_watch_ = false;
   bool is_body_discarded_ = false;  ///< True if the current request's body has found no room.
   std::string outgoing_;            ///< The part of the response body that is being written.
   std::shared_ptr<http_exchange> exchange_;

@@ -21,6 +21,9 @@
 ///   until the response. The server discards a body that does not fit, and responds with status
 ///   503.
 ///
+/// A browser's EventSource never reconnects after an error status. In place of any response with
+/// status 503, a watch therefore gets status 200 and a stream that ends after one `stale` event.
+///
 /// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
 /// users, the server authenticates each request before reading the body, and responds with status
 /// 401 if the client has no rights at all. The handler authorizes the request. At the limit on

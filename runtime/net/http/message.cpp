@@ -66,6 +66,12 @@ bool is_service_request(const http_request& request) {
   return path.starts_with(prefix) && path.find('/', prefix.size()) != std::string_view::npos;
 }
 
+bool accepts_event_stream(const http_request& request) {
+  const auto accept = request.headers.find("Accept");
+  return accept != request.headers.end() &&
+         accept->second.find("text/event-stream") != std::string::npos;
+}
+
 http_headers login_challenge() {
   return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
 }

@@ -78,6 +78,28 @@ TEST_F(HttpConnection, RespondsToPipelinedRequestsInOrder) {
                   "[^<]*</ax>HTTP/1.1 200[^<]*\r\n\r\nHTTP/1.1 200[^<]*</cy>HTTP/1.1 405[^<]*"));
 }
 
+TEST_F(HttpConnection, GivesAWatchAnErrorStatusOnlyIfARetryCannotHelp) {
+  server->serve(
+      [](const http_request& request, const http_reply& reply) {
+        if (request.path.ends_with("late"))
+          return reply.set_fallback(short_timeout, http_error(503, "why"));
+        reply.send(http_error(request.path.ends_with("busy") ? 503 : 422, "why"));
+      },
+      {never, never, never});
+  const auto get = [&](const std::string& key, const std::string& accept) {
+    const raw_http client{server->port()};
+    client.send("GET /api/v1/services/s/e/" + key +
+                " HTTP/1.1\r\nConnection: close\r\nAccept: " + accept + "\r\n\r\n");
+    return client.read_until_closed();
+  };
+  for (const auto* key : {"late", "busy"})
+    EXPECT_THAT(get(key, "text/event-stream"),
+                testing::AllOf(StartsWith("HTTP/1.1 200 "), HasSubstr("text/event-stream"),
+                               HasSubstr("event: stale\ndata: {\"error\":\"why\"}\n\n")));
+  EXPECT_THAT(get("wrong", "text/event-stream"), StartsWith("HTTP/1.1 422 "));
+  EXPECT_THAT(get("busy", "*/*"), StartsWith("HTTP/1.1 503 "));
+}
+
 TEST_F(HttpConnection, ClosesWhenIdle) {
   serve({never, never, short_timeout});
   const raw_http client{server->port()};

@@ -314,6 +314,23 @@ TEST_F(EmbeddedNode, StreamsEveryRowToASlowCallbackThatCannotWait) {
   EXPECT_THROW(node->watch(us::ref<tally>{""}, [](Notes::Reader) {}), std::invalid_argument);
 }
 
+TEST_F(EmbeddedNode, ReportsEachRefusedWatch) {
+  std::atomic<bool> is_logged = false;
+  auto options = options_of('a');
+  options.on_log = [&](auto, std::string_view line) {
+    if (line.find("the watch of") != line.npos) is_logged = true;
+  };
+  const auto node = start_ready(std::move(options));
+  node->watch<Page>(
+      us::ref<shelf>{"rows"}, [](auto page) { page.setLimit(1); }, [](Rows::Reader) {},
+      us::principal{""});
+  EXPECT_TRUE(eventually([&] { return is_logged.load(); }));
+  node->stop();
+  std::string reason;
+  node->watch(visits, [&](const us::update<Notes>& last) { reason = last.error_message(); });
+  EXPECT_EQ(reason, "the node has stopped");
+}
+
 us::coroutine add_and_read(us::caller& cluster, std::promise<std::string>& result) {
   const auto sum = co_await cluster.call<Item>(us::ref<adder>{"a"});
   const auto state = co_await cluster.read(us::ref<tally>{"visits"});

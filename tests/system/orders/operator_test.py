@@ -106,8 +106,11 @@ def test_large_event(cluster):
     watch = urllib.request.Request(cluster.url("a") + "api/v1/services/flows/shelf/large/Page?request=%7B%22limit%22:4%7D",
                                    headers={"Accept": "text/event-stream"})
     with urllib.request.urlopen(watch, timeout=60) as events:
-        first = next(line for line in events if line.startswith(b"data:"))
-    check(b"limited to 8 MiB" in first[:1000], True, "the failure of an event with 12 MB of JSON")
+        rows = 0
+        while rows < 4:
+            reply = json.loads(next(line for line in events if line.startswith(b"data:"))[5:])
+            rows += len(reply.get("items", []))
+    check(rows, 4, "the rows of a page with 12 MB of JSON")
 
 
 def release(cluster, variable):

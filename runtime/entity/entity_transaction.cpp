@@ -319,8 +319,8 @@ staged_table& entity_transaction::open_table(const std::string& name) {
   message::EntitySummary::Table::Reader stored;
   for (const auto each : summary().getTables())
     if (each.getName().cStr() == name) stored = each;
-  return tables_.emplace_back(records_, owner(), run_.state, name, stored.getId(),
-                              stored.getSize());
+  return tables_.emplace_back(records_, owner(), run_.state, name, stored,
+                              input_.call ? input_.call->getPageBytesMax() : 0);
 }
 
 detail::table_access& entity_transaction::table(capnp::StructSchema row, std::string_view name) {
@@ -526,11 +526,8 @@ void entity_transaction::commit_summary() {
                  out.setOpenRequests(static_cast<std::uint32_t>(open_count));
                  out.setHasCancelledRequests(has_cancelled);
                  auto each = tables_.begin();
-                 for (auto listed : out.initTables(static_cast<unsigned>(tables_.size()))) {
-                   listed.setName(each->name());
-                   listed.setId(each->id());
-                   listed.setSize(each++->size());
-                 }
+                 for (auto listed : out.initTables(static_cast<unsigned>(tables_.size())))
+                   each++->write_summary(listed);
                  if (has_flow)
                    steps_ ? steps_->write(out.initFlow()) : out.setFlow(summary().getFlow());
                }));

@@ -18,7 +18,7 @@ struct MissingEntity {       # The response to the read of an entity that has no
 }
 
 struct HttpOutcome {         # The outcome of an operator's request, or of a request that has failed.
-  outcome @0 :Text;          # done | rejected | unknown
+  outcome @0 :Text;          # done | rejected | unknown | cancelled
   reason @1 :Text;           # A word for programs, such as "overloaded". Absent if done.
   text @2 :Text;             # A sentence for people.
 }

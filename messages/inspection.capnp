@@ -32,6 +32,12 @@ struct OperatorRequest {
       }
     }
     cancelBroadcast @15 :Text;
+    fail :group {                      # See dispatcher::fail_entity().
+      entity @18 :Text;
+      key @19 :Data;
+      reason @20 :Text;
+      abandons @21 :Bool;
+    }
   }
 }
 
@@ -41,6 +47,11 @@ struct WorkFilter {
     stuck :group {             # Returns the keys of the entities with old unfinished work.
       entities @1 :Entity.EntityAddress;  # The key is a prefix.
       ageMillis @2 :Int64;
+    }
+    flows :group {             # Returns the keys of the entities with an unfinished flow.
+      entities @3 :Entity.EntityAddress;  # The key is a prefix.
+      step @4 :Text;           # If not empty: the stored name of the flow's current step.
+      neededStep @5 :Text;     # If not empty: the stored name of a step that was reached and not undone.
     }
   }
 }
@@ -62,6 +73,7 @@ struct OperatorReply {
   summary @9 :Entity.EntitySummary;
   rows @10 :List(Row);
   cutLists @11 :List(Text);  # The names of the lists that may lack elements.
+  awaited @12 :List(Data);   # The StoredMessage of each send whose answer the entity awaits.
 
   struct Work {
     record @0 :Data;         # A StoredMessage, without a large body.

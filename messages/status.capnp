@@ -65,6 +65,14 @@ struct NodeStatus {
     unknownEntityTypes @10 :List(Text) $Json.name("unknown_entity_types");
     # The types of stored entities that this node's program lacks.
     parkRules @11 :List(StandingRule) $Json.name("park_rules");  # Up to 16.
+    missingSteps @12 :List(MissingStep) $Json.name("missing_steps");  # Absent if there is none.
+  }
+
+  struct MissingStep {
+    # A step that unfinished flows in this node's replicas need, and that its program lacks.
+    entity @0 :Text;
+    step @1 :Text;
+    flows @2 :UInt64;
   }
 
   struct Certificate {

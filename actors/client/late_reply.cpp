@@ -13,6 +13,11 @@ call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
     return {.kind = outcome_kind::done,
             .reply = std::string{text_of(late->getReply())},
             .index = index};
+  if (late->isCancelled())
+    return {.kind = outcome_kind::cancelled,
+            .text = std::string{"the request was executed, but has ended without a reply: "} +
+                    late->getCancelled().cStr(),
+            .index = index};
   if (late->isOpen()) return call_outcome::accepted(late->getId().cStr());
   return {outcome_kind::unknown, message::Reason::NONE,
           std::string{"this caller has no request with the id "} + late->getId().cStr() +
@@ -33,7 +38,7 @@ class reply_subscription final : public subscription {
     if (value->is_stale) return true;
     auto result = outcome_of_late_reply(value->bytes, value->index);
     if (result.kind == outcome_kind::accepted && !reads_once_) return true;
-    if (result.kind != outcome_kind::done) result = call_outcome::accepted(id_);
+    if (result.kind == outcome_kind::unknown) result = call_outcome::accepted(id_);
     std::exchange(on_end_, nullptr)(std::move(result));
     return false;
   }
@@ -49,9 +54,10 @@ class reply_subscription final : public subscription {
 }  // namespace
 
 late_reply::late_reply(const node_context& node, std::string service, execute_request& call,
-                       std::string resumed)
+                       std::string resumed, bool cancels)
     : service_(std::move(service)),
       resumed_(std::move(resumed)),
+      cancels_(cancels),
       read_(std::make_shared<capnp::MallocMessageBuilder>(32)) {
   auto invoke = call.body->getRoot<message::Invoke>();
   const auto asked = invoke.asReader();
@@ -60,7 +66,12 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
   read.setKey(asked.getKey());
   read.setType(asked.getType());
   read.setCaller(asked.getCaller());
-  if (!resumed_.empty()) {
+  if (cancels_) {
+    invoke.setResume(resumed_);
+    invoke.setCancels(true);
+    // A cancellation is idempotent, and the key may be that of the original call.
+    call.options.idempotency_key = 0;
+  } else if (!resumed_.empty()) {
     invoke.setResume(resumed_);
     call.options = {.read_only = true};
     call.options.reads.mode = read_policy::kind::bounded;  // Committed, with a staleness of 0.
@@ -68,7 +79,7 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
   }
   invoke.setAcceptsLateReply(true);
   invoke.setIdempotencyKey(call.options.idempotency_key);
-  // The id and the reply must survive a failover.
+  // The id, the reply and a cancellation must survive a failover.
   const auto configured = node.entity_host->find_service(service_)->acknowledge;
   if (call.options.acknowledge.value_or(configured) == acknowledgement::async)
     call.options.acknowledge = acknowledgement::quorum;
@@ -77,7 +88,7 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
 call_outcome late_reply::unwrap(call_outcome result) const {
   if (result.kind == outcome_kind::done) return outcome_of_late_reply(result.reply, result.index);
   // A failure to read says nothing about the resumed request.
-  return resumed_.empty() ? std::move(result) : call_outcome::accepted(resumed_);
+  return resumed_.empty() || cancels_ ? std::move(result) : call_outcome::accepted(resumed_);
 }
 
 start_watch late_reply::wait(const std::string& id, std::function<void(call_outcome)> on_end,

@@ -2,6 +2,7 @@
 
 #include "actors/entity/delivery_linger.hpp"
 #include "actors/entity/effect_runner.hpp"
+#include "actors/entity/work_gauges.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/mutants.hpp"
@@ -220,7 +221,7 @@ class relay final : public node_actor {
     }
     client_.expire_blocked();
     effects_.tick();
-    update_metrics();
+    gauges_.update(node(), owner_);
     wake_at(now());
     after(1s, [this] { tick(); });
   }
@@ -583,50 +584,13 @@ class relay final : public node_actor {
     });
   }
 
-  void update_metrics() {
-    const auto total = owner_.index.status();
-    const auto set = [&](const char* metric, const char* help, auto value) {
-      node()
-          .metrics->make_gauge(metric, help, {{"service", owner_.name()}})
-          .set(static_cast<double>(value));
-    };
-    set("understudy_outbox_messages", "Undelivered messages and unfinished effects",
-        total.messages);
-    set("understudy_outbox_bytes", "Size of the undelivered messages and unfinished effects",
-        total.bytes);
-    set("understudy_outbox_oldest_seconds",
-        "Age of the oldest undelivered message or unfinished effect",
-        static_cast<double>(total.age_ms(node().cluster_time_ms())) / 1000);
-    set("understudy_timers", "Pending timers of entities", total.timers);
-    set("understudy_dead_letters", "Messages that failed and wait for an operator",
-        total.dead_letters);
-    for (const auto& [type, sum] : total.types) exported_types_.insert(type);
-    for (const auto& type : exported_types_) {
-      const metrics::labels labels{{"service", owner_.name()},
-                                   {"receiver", type.receiver},
-                                   {"type", node().entity_host->type_name(type)},
-                                   {"kind", name_of(type.kind)}};
-      const auto found = total.types.find(type);
-      const auto sum = found == total.types.end() ? work_total{} : found->second;
-      const auto age_ms = sum.count == 0 ? 0 : node().cluster_time_ms() - sum.oldest_ms;
-      node()
-          .metrics->make_gauge("understudy_pending", "Pending work by receiver and type", labels)
-          .set(static_cast<double>(sum.count));
-      node()
-          .metrics
-          ->make_gauge("understudy_pending_oldest_seconds", "Age of the oldest pending work",
-                       labels)
-          .set(static_cast<double>(age_ms) / 1000);
-    }
-  }
-
   const hosted_service& owner_;
   std::vector<partition_progress> partitions_;
   outbox_client client_{*this, owner_};
   effect_runner effects_{*this, owner_, client_, [this] { wake_at(now()); }};
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
-  std::set<work_type> exported_types_;  ///< The types that have gauges, which must return to 0.
+  work_gauges gauges_;
   delivery_linger linger_;
   std::optional<time_point> next_pass_;
   time_point last_pass_;

@@ -132,8 +132,12 @@ std::vector<route> work_routes() {
   return {
       {"GET", "/api/v1/entities/{service}/{entity}", operate, inspect_entity,
        {{"key"}}, {}, route::by_first_parameter},
-      {"GET", "/api/v1/entities/{service}/{entity}", operate, list_stuck_entities,
-       {age, {"prefix"}, {"cursor"}, page_limit}},
+      {"GET", "/api/v1/entities/{service}/{entity}", operate, search_entities,
+       {age, boolean_parameter("unfinished"), {"step"}, {"needs_step"}, {"prefix"}, {"cursor"},
+        page_limit}},
+      // The name of a message starts with a capital letter, so this row hides no message.
+      {"POST", "/api/v1/entities/{service}/{entity}/fail", operate, fail_one_entity,
+       {{"key"}, {"reason"}, boolean_parameter("abandon")}},
       {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
        {{"key"}, {"id"}}, opaque_body{}, route::by_first_parameter},
       {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
@@ -206,6 +210,8 @@ std::vector<route> admin_api::client_routes() const {
        {{"acknowledge"}, {"reads"}, {"after"}}, opaque_body{}, by_key},
       {"GET", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
        {{"id"}, {"key"}}, {}, with_caller | route::by_first_parameter},
+      {"DELETE", "/api/v1/services/{service}/{entity}/{key}/{request}", user_role::write, call,
+       {{"id"}, {"key"}}, {}, with_caller},
       {"GET", "/api/v1/services/{service}/{entity}/{key}[/{request}]", read, watch,
        {{"key"}, {"request"}, {"cursor"}}, {}, with_caller | route::event_stream},
       {"GET", "/api/v1/services/{service}/{entity}/{key}[/{request}]", read, call,

@@ -47,11 +47,16 @@ std::size_t json_reply_bytes_max(const node_context& node) {
                      : SIZE_MAX;
 }
 
+http_response cancelled_response(int status, const call_outcome& outcome) {
+  return http_failure(status, "cancelled", "cancelled", outcome.text);
+}
+
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
                           std::size_t bytes_max) {
   switch (outcome.kind) {
     case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
     case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
+    case outcome_kind::cancelled: return cancelled_response(410, outcome);
     case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
     case outcome_kind::done: break;
   }
@@ -188,7 +193,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     if (const auto* entity = std::get_if<entity_target>(&target);
         entity != nullptr && entity->handler != nullptr && entity->handler->has_responder)
       calls_.back().open = std::make_shared<open_call>(
-          open_call{{*node_, service_, requests_.back(), entity->resumed},
+          open_call{{*node_, service_, requests_.back(), entity->resumed, entity->cancels},
                     *entity,
                     node_->ports.clock->now()});
   }
@@ -235,6 +240,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     std::shared_ptr<open_call> open = {};
 
     void respond(std::size_t bytes_max) const {
+      if (open && open->target.cancels && outcome.kind == outcome_kind::cancelled)
+        return reply.send(cancelled_response(200, outcome));
       const bool is_refused = reader && outcome.reason == message::Reason::NOT_READ_ONLY;
       reply.send(is_refused ? reader->refuse("the role write")
                             : response_of(outcome, schema, is_read_only, bytes_max));
@@ -245,9 +252,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   /// the other outcomes that have arrived in that message.
   void on_outcome(std::size_t index, call_outcome outcome) {
     auto done = std::move(calls_[index]);
+    const bool is_executed = outcome.kind == outcome_kind::done;
     done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
     if (done.outcome.kind == outcome_kind::accepted) return wait_for_reply(done);
-    if (done.open && !done.open->target.resumed.empty() &&
+    if (is_executed && done.open && !done.open->target.resumed.empty() &&
         done.outcome.kind == outcome_kind::unknown)
       return done.reply.send(http_error(404, done.outcome.text));
     complete(std::move(done));
@@ -268,7 +276,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     if (reads_once && !open.target.resumed.empty()) return waiting.reply.send(accepted);
     waiting.reply.start_long_poll(reads_once ? node_->timing.request_timeout / 4 : rest, accepted);
     const auto on_end = [self = shared_from_this(), waiting, accepted](call_outcome last) {
-      if (last.kind != outcome_kind::done) return waiting.reply.send(accepted);
+      if (last.kind == outcome_kind::accepted) return waiting.reply.send(accepted);
       auto done = waiting;
       done.outcome = std::move(last);
       understudy::post(self->gateway_, task{[self, done] { self->complete(done); }});

@@ -161,6 +161,9 @@ void read_request_options(entity_target& target, const http_request& request) {
       throw rejected{"id: " + target.handler->name() + " has no late reply"};
     target.resumed = request.query.find("id")->second;
     detail::check_request_id(target.resumed);
+    target.cancels = request.method == "DELETE";
+  } else if (request.method == "DELETE") {
+    throw rejected{"id: DELETE cancels an open request; send it to the Location of the 202"};
   } else if (request.method == "GET" && !target.handler->is_read_only) {
     throw rejected{
         "send the request " + target.handler->name() +
@@ -341,7 +344,7 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
                        })};
   entity_target target{&*entity, std::string{rest}};
   const auto slash = last_separator(rest, request);
-  if (request.method == "POST" ||
+  if (request.method != "GET" ||
       (slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr)) {
     if (slash == std::string_view::npos)
       return failure{errc::not_found,

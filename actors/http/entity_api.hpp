@@ -19,7 +19,8 @@ struct entity_target {
   const detail::handler_info* handler = nullptr;  ///< Null for a read or a watch of the state.
   std::optional<std::string> cursor = {};         ///< Replaces the field `cursor` of a query.
   // For a handler with a responder.
-  std::string resumed = {};  ///< The id of the open request that a GET waits for.
+  std::string resumed = {};  ///< The id of the open request that a GET or a DELETE names.
+  bool cancels = false;      ///< True for a DELETE.
   std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
 };
 

@@ -1,9 +1,11 @@
 #include "actors/http/entity_reports.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flow_record.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
@@ -28,18 +30,97 @@ std::string name_of_enumerant(Enum value) {
   return ordinal < all.size() ? all[ordinal].getProto().getName() : "unknown";
 }
 
-void write_flow(message::EntityReport::Flow::Builder out, message::Flow::Reader flow) {
+/// The note of a send has no number, so kind_of() would take it for a timer.
+work_type type_of_awaited(message::StoredMessage::Reader note) {
+  return work_type::of(note.hasEffectId() ? work_kind::effect : work_kind::message, note);
+}
+
+std::string describe_awaited(const entities::entity_host& host,
+                             message::StoredMessage::Reader note) {
+  const auto type = type_of_awaited(note);
+  if (type.kind == work_kind::fan_out)
+    return fmt::format("the end of the fan-out of {} to {}", host.type_name(type), type.receiver);
+  return fmt::format("the answer of {} to {}{}", entities::describe(note.getReceiver()),
+                     host.type_name(type), note.getIsCancelled() ? ", which is cancelled" : "");
+}
+
+void write_awaited(message::EntityReport::Builder out, const entities::entity_host& host,
+                   message::OperatorReply::Reader home) {
+  for (unsigned i = 0; auto listed : out.initAwaited(home.getAwaited().size())) {
+    const entities::stored_message note{home.getAwaited()[i++]};
+    write_work_item(listed, host, *note);
+    listed.disownId();
+    listed.setKind(name_of(type_of_awaited(*note).kind));
+    if (note->getIsCancelled()) listed.setWaitsFor("the answer to the cancellation");
+  }
+}
+
+/// Returns a phrase for each thing that the flow in `home`, the entity's own partition, waits for.
+std::vector<std::string> describe_waits(const entities::entity_host& host,
+                                        const detail::receiver_info& entity,
+                                        message::OperatorReply::Reader home) {
+  using function = message::Flow::Function;
+  const auto flow = home.getSummary().getFlow();
+  if (!entities::is_unfinished(flow) && flow.getDue() == function::NONE) return {};
+  const auto step = entities::current_step_of(flow);
+  std::vector<std::string> waits;
+  if (const auto missing = entities::find_unknown_step(entity, flow); !missing.empty())
+    waits.push_back("a version of the program with the step " + missing);
+  for (const auto each : home.getAwaited())
+    if (const entities::stored_message note{each}; note->getStep() != 0)
+      waits.push_back(describe_awaited(host, *note));
+  std::string due = flow.getDue() == function::FINISHED ? "finished()"
+                    : flow.getDue() == function::UNDO   ? "the step's undo"
+                                                        : "the step's function";
+  for (const auto each : home.getWork()) {
+    const entities::stored_message work{each.getRecord()};
+    const auto type = work_type::of(entities::kind_of(*work), *work);
+    const auto letter = fmt::format("the dead letter {}: {}", each.getDeadLetter().cStr(),
+                                    work->getFailure().cStr());
+    if (type.kind == work_kind::continuation) {
+      if (each.hasDeadLetter() && work->getStep() == flow.getDueNumber())
+        due += ", which is " + letter;
+    } else if (work->getStep() != 0 && work->getStep() == step.getNumber()) {
+      if (each.hasDeadLetter())
+        waits.push_back(letter);
+      else if (type.kind == work_kind::timer)
+        waits.push_back("the timer " + host.type_name(type));
+    }
+  }
+  if (flow.getDue() != function::NONE) waits.push_back(due);
+  if (step.getIsWaiting()) waits.emplace_back("a signal, whose handler calls next() or fail()");
+  return waits;
+}
+
+void write_flow(message::EntityReport::Flow::Builder out, const entities::entity_host& host,
+                const detail::receiver_info& entity, message::OperatorReply::Reader home) {
+  const auto flow = home.getSummary().getFlow();
+  const auto shown = [&](capnp::Text::Reader name) {
+    return entities::shown_step_name(entity, name.cStr());
+  };
   out.setPhase(name_of_enumerant(flow.getPhase()));
-  if (flow.hasFailedStep()) {
-    out.setFailedStep(flow.getFailedStep());
+  if (flow.getFailedStep().size() > 0) {
+    out.setFailedStep(shown(flow.getFailedStep()));
     out.setReason(flow.getReason());
   }
+  if (entities::is_unfinished(flow)) {
+    out.setStep(shown(entities::current_step_of(flow).getName()));
+    out.setSinceMillis(flow.getSinceMillis());
+  }
+  if (const auto missing = entities::find_unknown_step(entity, flow); !missing.empty())
+    out.setMissingStep(missing);
+  std::map<std::uint64_t, std::uint32_t> awaited;  // By the number of the step.
+  for (const auto each : home.getAwaited())
+    if (const entities::stored_message note{each}; note->getStep() != 0) ++awaited[note->getStep()];
   for (unsigned i = 0; auto listed : out.initSteps(flow.getSteps().size())) {
     const auto step = flow.getSteps()[i++];
-    listed.setName(step.getName());
+    listed.setName(shown(step.getName()));
     listed.setStatus(name_of_enumerant(step.getStatus()));
-    listed.setAwaited(step.getAwaited());
+    listed.setAwaited(awaited[step.getNumber()]);
   }
+  const auto waits = describe_waits(host, entity, home);
+  auto phrases = out.initAwaits(static_cast<unsigned>(waits.size()));
+  for (unsigned i = 0; i < phrases.size(); ++i) phrases.set(i, waits[i]);
 }
 
 void write_tables(message::EntityReport::Builder out, const detail::receiver_info& entity,
@@ -112,9 +193,10 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
   if (work.hasRequest()) out.setId(work.getRequest().getId());
   const std::string caller = work.getRequest().getCaller().getName();
   out.setKind(name_of(type.kind));
-  out.setFrom(work.hasSender() ? entities::describe(work.getSender())
-              : caller.empty() ? "a client"
-                               : caller);
+  out.setFrom(work.hasSender()                       ? entities::describe(work.getSender())
+              : type.kind == work_kind::continuation ? entities::describe(work.getReceiver())
+              : caller.empty()                       ? "a client"
+                                                     : caller);
   out.setTo(entities::describe(work.getReceiver()));
   out.setType(host.type_name(type));
   out.setBody(
@@ -162,8 +244,7 @@ void write_pending_type(message::PendingType::Builder out, const entities::entit
   out.setCount(total.count);
   out.setOldestMillis(
       static_cast<std::uint64_t>(std::max<std::int64_t>(now_ms - total.oldest_ms, 0)));
-  out.setUnknown(host.find_handler(type) == nullptr && type.kind != work_kind::request &&
-                 !is_parked);
+  out.setUnknown(host.find_handler(type) == nullptr && type.needs_handler() && !is_parked);
 }
 
 void write_standing_rule(message::StandingRule::Builder out, const entities::entity_host& host,
@@ -187,7 +268,7 @@ void write_pending_summary(message::PendingSummary::Builder out, const entities:
     now_ms = std::max(now_ms, opened->getNowMillis());
     for (const auto each : opened->getTotals()) {
       const auto kind = static_cast<work_kind>(
-          std::min(each.getKind(), static_cast<std::uint8_t>(work_kind::request)));
+          std::min(each.getKind(), static_cast<std::uint8_t>(work_kind::fan_out)));
       auto& sum = totals[{kind, each.getService(), each.getReceiver(), each.getType()}];
       sum.count += each.getCount();
       sum.oldest_ms = std::min(sum.oldest_ms, each.getOldestMillis());
@@ -229,7 +310,8 @@ void write_entity_report(message::EntityReport::Builder out, const entities::ent
     out.setTimeMillis(opened->getNowMillis());
     out.setExists(opened->hasState());
     out.setState(json_or_null(opened->getState(), entity.state));
-    if (opened->getSummary().hasFlow()) write_flow(out.initFlow(), opened->getSummary().getFlow());
+    if (opened->getSummary().hasFlow()) write_flow(out.initFlow(), host, entity, *opened);
+    write_awaited(out, host, *opened);
     write_tables(out, entity, *opened);
   }
   write_work_items([&](unsigned size) { return out.initPending(size); }, host, replies, false);

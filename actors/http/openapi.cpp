@@ -241,8 +241,19 @@ class openapi_writer {
       post["responses"]["202"] = {
           {"description", "The request is open. A GET of the Location waits for the reply."},
           {"content", json_content(reply_schema<message::AcceptedRequest>())}};
-      add_operation(call, "get", each.reply, with_caller({"id", "Prefer"}))["responses"]["202"] =
-          post["responses"]["202"];
+      post["responses"]["410"] = {
+          {"description", "The request was executed, and then cancelled. No reply will follow."},
+          {"content", json_content(reply_schema<message::HttpOutcome>())}};
+      add_operation(call, "get", each.reply, with_caller({"id", "Prefer"}))["responses"] =
+          post["responses"];
+      auto& cancel = add_operation(call, "delete", each.reply, with_caller({"id", "Prefer"}));
+      cancel["description"] = "Cancels an open request, and waits like a GET. Safe to repeat.";
+      cancel["responses"]["202"] = post["responses"]["202"];
+      cancel["responses"]["200"] = {
+          {"description", "The reply, or the outcome `cancelled` if there is no reply."},
+          {"content", json_content({{"anyOf",
+                                     {schemas_.refer_to(each.reply, false),
+                                      reply_schema<message::HttpOutcome>()}}})}};
     }
   }
 

@@ -10,7 +10,7 @@ $Cxx.namespace("understudy::message");
 
 struct WorkItem {            # Pending work, or a dead letter.
   id @0 :Text;               # Of a dead letter, an effect or an open request.
-  kind @1 :Text;             # message | answer | timer | effect | request
+  kind @1 :Text;             # message | answer | timer | effect | request | cancellation | continuation | fan-out
   from @2 :Text;
   to @3 :Text;
   type @4 :Text;
@@ -46,18 +46,23 @@ struct EntityReport {        # The response to GET /api/v1/entities/SERVICE/ENTI
   deadLetters @6 :List(WorkItem) $Json.name("dead_letters");
   incomplete @7 :List(Text); # Sentences about what the report may lack.
   timeMillis @8 :Int64 $Json.name("time_ms");
+  awaited @9 :List(WorkItem);  # The sends whose answers the entity has not handled yet.
 
   struct Flow {
     phase @0 :Text;
     failedStep @1 :Text $Json.name("failed_step");
     reason @2 :Text;
     steps @3 :List(Step);
+    step @4 :Text;           # The current step of an unfinished flow.
+    sinceMillis @5 :Int64 $Json.name("since_ms");  # When the flow reached that step, or 0.
+    awaits @6 :List(Text);   # One phrase for each thing that the flow is waiting for.
+    missingStep @7 :Text $Json.name("missing_step");  # A needed step that this program lacks.
   }
 
   struct Step {
     name @0 :Text;
     status @1 :Text;
-    awaited @2 :UInt32;      # The number of answers that have not arrived yet.
+    awaited @2 :UInt32;      # The number of the step's sends in EntityReport.awaited.
   }
 
   struct Table {

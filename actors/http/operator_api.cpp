@@ -78,6 +78,19 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     ask_all(false);
   }
 
+  /// Like ask_one(), but for a request that is not safe to repeat, so the response tells a
+  /// rejection from an unknown outcome.
+  void ask_once(std::uint32_t partition) {
+    submit(partition, {}, 0, [this](const call_outcome& result) {
+      if (result.kind == outcome_kind::done) return respond("");
+      if (result.kind != outcome_kind::rejected)
+        return reply_.send(unknown_response(result.text, result.reason));
+      reply_.send(is_handler_rejection(result.reason)
+                      ? conflict_response(result.text)
+                      : rejected_response(result.reason, result.text));
+    });
+  }
+
   /// Asks one partition after another from `cursor` on, until the page has `limit` results or has
   /// taken its time. Throws `rejected` for an invalid cursor.
   void ask_for_page(std::string_view cursor, std::uint32_t limit) {
@@ -229,17 +242,32 @@ class operator_call {
     round(nullptr, fill, write)->ask_all(true);
   }
 
-  void list_stuck() const {
+  void search() const {
+    const auto& query = call_.request.query;
+    if (query.count("stuck_seconds") + query.count("step") + query.count("needs_step") +
+            (call_.is_true("unfinished") ? 1u : 0u) !=
+        1)
+      throw rejected{
+          "pass exactly one of the parameters key, stuck_seconds, unfinished=true, step and "
+          "needs_step"};
+    query.contains("stuck_seconds") ? list_stuck() : list_flows();
+  }
+
+  void fail() const {
     const auto& entity = find_entity();
-    if (call_.text("stuck_seconds").empty())
-      throw rejected{"pass the parameter key or stuck_seconds"};
-    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
-                       seconds = call_.number("stuck_seconds", 0)](OperatorRequest::Builder step) {
-      auto filter = step.initFindWork().initStuck();
-      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
-      filter.setAgeMillis(static_cast<std::int64_t>(seconds) * 1000);
+    const auto key = key_parameter("key");
+    const auto reason = call_.text("reason");
+    if (key.empty() || reason.empty()) throw rejected{"pass the parameters key and reason"};
+    const auto fill = [&entity, key, reason,
+                       abandons = call_.is_true("abandon")](OperatorRequest::Builder step) {
+      auto order = step.initFail();
+      order.setEntity(entity.name);
+      order.setKey(data_of(key));
+      order.setReason(entities::shortened(reason));
+      order.setAbandons(abandons);
     };
-    page(round(nullptr, fill, key_list));
+    const auto* owner = host_.find_service(call_.names[0]);
+    round(owner, fill, report_nothing)->ask_once(owner->partition_of_entity(entity.name, key));
   }
 
   void send() const {
@@ -387,6 +415,36 @@ class operator_call {
     };
   }
 
+  void list_stuck() const {
+    const auto& entity = find_entity();
+    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
+                       seconds = call_.number("stuck_seconds", 0)](OperatorRequest::Builder step) {
+      auto filter = step.initFindWork().initStuck();
+      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
+      filter.setAgeMillis(static_cast<std::int64_t>(seconds) * 1000);
+    };
+    page(round(nullptr, fill, key_list));
+  }
+
+  /// The plan may lack the step, because operators also look for the flows of a removed step.
+  void list_flows() const {
+    const auto& entity = find_entity();
+    const auto stored_name = [&](const std::string& name) {
+      const auto found = std::ranges::find(entity.steps, name, &detail::step_info::name);
+      return found == entity.steps.end() ? name : found->stored_name;
+    };
+    const auto fill = [service = call_.names[0], &entity, prefix = key_parameter("prefix"),
+                       current = stored_name(call_.text("step")),
+                       needed =
+                           stored_name(call_.text("needs_step"))](OperatorRequest::Builder step) {
+      auto filter = step.initFindWork().initFlows();
+      entities::set_address(filter.initEntities(), {service, entity.name}, prefix);
+      filter.setStep(current);
+      filter.setNeededStep(needed);
+    };
+    page(round(host_.find_service(call_.names[0]), fill, key_list));
+  }
+
   void find_work() const {
     const auto write = [&host = host_](const std::vector<partition_reply>& replies,
                                        const std::string& cursor) {
@@ -420,8 +478,12 @@ void inspect_entity(const routed_request& call) {
   operator_call::run(call, &operator_call::inspect);
 }
 
-void list_stuck_entities(const routed_request& call) {
-  operator_call::run(call, &operator_call::list_stuck);
+void search_entities(const routed_request& call) {
+  operator_call::run(call, &operator_call::search);
+}
+
+void fail_one_entity(const routed_request& call) {
+  operator_call::run(call, &operator_call::fail);
 }
 
 void send_to_entities(const routed_request& call) {

@@ -1,6 +1,6 @@
 #pragma once
-/// The paths of the HTTP API that list and inspect entities, park pending work, and broadcast a
-/// message. docs/reference/commands.md lists the paths.
+/// The paths of the HTTP API that list, inspect and fail entities, park pending work, and broadcast
+/// a message. docs/reference/commands.md lists the paths.
 ///
 /// A handler sends an OperatorRequest (runtime/entity/inspection.hpp) to all partitions at once, or
 /// to one partition after another until a page is full. The node keeps no state between pages.
@@ -11,7 +11,8 @@ namespace understudy {
 
 void list_entity_keys(const routed_request& call);
 void inspect_entity(const routed_request& call);
-void list_stuck_entities(const routed_request& call);
+void search_entities(const routed_request& call);
+void fail_one_entity(const routed_request& call);
 void send_to_entities(const routed_request& call);
 void cancel_broadcast(const routed_request& call);
 void summarize_pending_work(const routed_request& call);

@@ -157,7 +157,8 @@ void write_types(message::NodeStatus::Outbox::Builder out, const node_context& n
   std::vector<std::pair<entities::work_type, entities::work_total>> types{work.types.begin(),
                                                                           work.types.end()};
   std::ranges::stable_sort(types, std::greater{}, [&](const auto& each) {
-    return std::pair{host.find_handler(each.first) == nullptr && !is_parked(each.first),
+    return std::pair{each.first.needs_handler() && host.find_handler(each.first) == nullptr &&
+                         !is_parked(each.first),
                      each.second.count};
   });
   types.resize(std::min<std::size_t>(types.size(), listed_max));
@@ -174,13 +175,29 @@ void write_types(message::NodeStatus::Outbox::Builder out, const node_context& n
     write_standing_rule(listed, host, rules[i++]);
 }
 
+void write_missing_steps(message::NodeStatus::Outbox::Builder out,
+                         const entities::flow_totals& flows) {
+  const auto& missing = flows.by_missing_step;
+  if (missing.empty()) return;
+  for (auto each = missing.begin();
+       auto listed : out.initMissingSteps(static_cast<unsigned>(missing.size()))) {
+    const auto& [step, count] = *each++;
+    listed.setEntity(step.first);
+    listed.setStep(step.second);
+    listed.setFlows(count);
+  }
+}
+
 std::string digest_of_receivers(const entities::entity_host& host) {
   std::uint64_t sum = 0;
   for (const auto& service : host.services())
-    for (const auto& receiver : service.definition.receivers())
+    for (const auto& receiver : service.definition.receivers()) {
       for (const auto& handler : receiver.handlers)
         sum += key_hash(
             composite_key(service.name(), receiver.name, handler.type(), int{handler.is_answer}));
+      for (const auto& step : receiver.steps)
+        sum += key_hash(composite_key(service.name(), receiver.name, step.stored_name));
+    }
   return entities::sortable_hex(sum);
 }
 
@@ -256,6 +273,7 @@ void add_entity_status(const node_context& node, message::NodeStatus::Builder st
       out.setService(each.name());
       write_outbox(out, total, node.cluster_time_ms());
       write_types(out, node, total);
+      write_missing_steps(out, total.flows);
       if (!total.blocked.empty()) out.setBlocked(total.blocked);
       if (per_partition) write_partition_outboxes(out, each, node.cluster_time_ms());
     }

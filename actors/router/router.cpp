@@ -194,6 +194,7 @@ void router::on_session_expired(const call_dispatcher::match& found) {
 void router::complete(request_sequence id, const outcome& result) {
   calls_.remove(id);
   switch (result.kind) {
+    case outcome_kind::cancelled:
     case outcome_kind::accepted:
     case outcome_kind::done: counters_.done.add(); break;
     case outcome_kind::rejected: counters_.rejected.add(); break;

@@ -324,12 +324,38 @@ std::string memory_advice(message::NodeStatus::Reader status) {
   return "delete records, raise memory_max, or add nodes";
 }
 
+/// Adds one finding for each missing step, which names the node with the most affected flows.
+void add_missing_steps(const cluster_health& health, health_level level,
+                       std::vector<finding>& found) {
+  std::map<std::pair<std::string, std::string>, std::pair<std::uint64_t, std::string>> steps;
+  for (const auto& node : health.nodes)
+    for (const auto outbox : node.status.value_or(message::NodeStatus::Reader{}).getOutboxes())
+      for (const auto each : outbox.getMissingSteps())
+        if (auto& most = steps[{each.getEntity().cStr(), each.getStep().cStr()}];
+            each.getFlows() > most.first)
+          most = {each.getFlows(), node.name};
+  for (const auto& [names, most] : steps) {
+    const auto& [entity, step] = names;
+    const auto& [count, node] = most;
+    found.push_back(
+        {level,
+         fmt::format("the program of {} lacks the step {} of {}, which {} unfinished {}", node,
+                     step, entity, count, count == 1 ? "flow needs" : "flows need"),
+         fmt::format("finish the upgrade, declare a renamed step with .formerly(\"{1}\"), or run "
+                     "`entities fail` for each key of `entities list {0} --needs-step {1}`",
+                     entity, step)});
+  }
+}
+
 /// Adds the pending work without a handler, or with `warnings` the standing rules and the stored
 /// entities without a class. If the running programs differ, another node may know the type.
 void add_entity_findings(const cluster_health& health, bool warnings, std::vector<finding>& found) {
   std::set<std::string> programs;
   for (const auto& node : health.nodes)
     if (node.status) programs.insert(node.status->getReceiversDigest());
+  // Only a warning during a rolling upgrade, which may wait for a healthy cluster after each node.
+  if (warnings == (programs.size() > 1))
+    add_missing_steps(health, warnings ? health_level::healthy : health_level::degraded, found);
   const auto add = [&](std::string reason, std::string next_step) {
     if (std::ranges::count(found, reason, &finding::reason) == 0)
       found.push_back({warnings ? health_level::healthy : health_level::degraded, std::move(reason),

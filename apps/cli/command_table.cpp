@@ -210,16 +210,33 @@ void add_dead_letters_command(command_parser& parser, dead_letters_options& opti
 
 void add_entities_command(command_parser& parser, entities_options& options) {
   auto* command = parser.add_command_with_actions(
-      "entities", "List or inspect entities, or send them a message", options.action);
+      "entities", "List, inspect or fail entities, or send them a message", options.action);
   auto* list = parser.add_action(command, "list", "List the keys of an entity type");
   parser.add_words(list, options.words, "[SERVICE] ENTITY", 1, 2);
   list->add_option("--prefix", options.prefix, "Only the keys with this prefix");
-  list->add_option("--stuck", options.stuck,
-                   "Only entities with unfinished work of this age, such as 5m");
+  auto* stuck =
+      list->add_option("--stuck", options.stuck,
+                       "Only entities with pending work or a step of this age, such as 5m");
+  auto* unfinished =
+      list->add_flag("--unfinished", options.unfinished, "Only unfinished flows")->excludes(stuck);
+  auto* step = list->add_option("--step", options.step, "Only flows that are at this step")
+                   ->excludes(stuck, unfinished);
+  list->add_option("--needs-step", options.needed_step,
+                   "Only flows that could not continue without this step in the plan")
+      ->excludes(stuck, unfinished, step);
   auto* inspect =
       parser.add_action(command, "inspect", "Show the state, steps and pending work of an entity");
   parser.add_words(inspect, options.words, "[SERVICE] ENTITY KEY", 2, 3);
   for (auto* each : {list, inspect}) each->add_flag("--json", options.json, "Print JSON");
+
+  auto* fail = parser.add_action(command, "fail",
+                                 "Fail the running step of an entity, and end its open requests");
+  parser.add_words(fail, options.words, "[SERVICE] ENTITY KEY", 2, 3);
+  fail->add_option("--reason", options.reason, "The reason, which the flow and its client see")
+      ->required();
+  fail->add_flag("--abandon", options.abandon,
+                 "Give up a final step, or the undo that the flow waits for");
+  fail->footer("The undos run in the background. Each use of --abandon gives up one more step.");
 
   auto* send =
       parser.add_action(command, "send", "Send a message to one, some or all entities of a type");

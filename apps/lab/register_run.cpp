@@ -102,6 +102,7 @@ void register_run::record_completion(std::uint32_t client, checkers::history::in
   result.time_ns = cluster_.now().count();
   switch (outcome) {
     case understudy::outcome_kind::done: ++totals_.done; break;
+    case understudy::outcome_kind::cancelled:
     case understudy::outcome_kind::accepted:
     case understudy::outcome_kind::unknown:
       ++totals_.unknown;

@@ -70,8 +70,9 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
   const auto* receiver = owner == nullptr ? nullptr : owner->find(work.receiver);
   if (receiver == nullptr) return nullptr;
   const bool is_answer = work.kind == work_kind::answer;
-  if (const auto* own = receiver->find(work.type, is_answer);
-      own != nullptr || !is_answer || receiver->steps.empty())
+  const bool is_for_step =
+      (is_answer || work.kind == work_kind::fan_out) && !receiver->steps.empty();
+  if (const auto* own = receiver->find(work.type, is_answer); own != nullptr || !is_for_step)
     return own;
   for (const auto& service : services_)
     for (const auto& other : service.definition.receivers())
@@ -80,6 +81,7 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
 }
 
 std::string entity_host::type_name(const work_type& work) const {
+  if (work.kind == work_kind::continuation) return "step";
   const auto* handler = find_handler(work);
   return handler != nullptr ? handler->name() : "@0x" + sortable_hex(work.type);
 }

@@ -34,7 +34,7 @@ struct hosted_service {
         partitions(partition_count),
         is_multi_writer(multi_writer),
         acknowledge(configured),
-        index(partition_count, definition.kinds()) {}
+        index(partition_count, definition.kinds(), definition.receivers()) {}
 
   const service definition;
   const std::uint32_t partitions;

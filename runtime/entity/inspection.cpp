@@ -1,6 +1,7 @@
 #include "runtime/entity/inspection.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flow_record.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/service/key_scan.hpp"
@@ -29,12 +30,14 @@ constexpr std::size_t inspected_items_max = 100;
 constexpr std::size_t inspected_rows_max = 5;
 
 /// The sections that hold pending work, in the order of a search, with their names for people.
-constexpr std::array<std::pair<section, const char*>, 5> work_sections{
+constexpr std::array<std::pair<section, const char*>, 7> work_sections{
     {{section::request, "open requests"},
      {section::timer, "timers"},
      {section::sent, "effects"},
      {section::dead, "dead letters"},
-     {section::message, "messages"}}};
+     {section::message, "messages"},
+     {section::aside, "messages that are set aside"},
+     {section::awaited, "awaited answers"}}};
 
 /// Splits a cursor of the form `NUMBER TEXT`. An empty cursor gives 0 and an empty text.
 std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
@@ -47,6 +50,16 @@ std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
 
 bool is_of_type(message::EntityAddress::Reader address, message::EntityAddress::Reader type) {
   return address.getService() == type.getService() && address.getName() == type.getName();
+}
+
+bool is_selected_flow(message::WorkFilter::Flows::Reader filter, message::Flow::Reader flow) {
+  using status = message::Flow::Step::Status;
+  if (filter.getStep().size() > 0) return current_step_of(flow).getName() == filter.getStep();
+  for (const auto step : flow.getSteps())
+    if (step.getName() == filter.getNeededStep() && step.getStatus() != status::UNDONE &&
+        step.getStatus() != status::NOT_UNDONE)
+      return true;
+  return filter.getNeededStep().size() == 0;
 }
 
 class operator_step {
@@ -68,7 +81,8 @@ class operator_step {
     switch (request.which()) {
       case OperatorRequest::SUMMARIZE: return summarize();
       case OperatorRequest::LIST_KEYS: return list_keys(request);
-      case OperatorRequest::FIND_WORK: return find_work(request);
+      case OperatorRequest::FIND_WORK:
+        return request.getFindWork().isFlows() ? find_flows(request) : find_work(request);
       case OperatorRequest::INSPECT: return inspect(request.getInspect());
       case OperatorRequest::PARK:
         view_.use_reserve();
@@ -80,6 +94,7 @@ class operator_step {
       case OperatorRequest::CANCEL_BROADCAST:
         view_.use_reserve();
         return reply_.setHasExisted(end_broadcast(records_, request.getCancelBroadcast().cStr()));
+      case OperatorRequest::FAIL: return fail(request.getFail());
     }
     throw rejected{"this node does not know the operator's request; finish the upgrade"};
   }
@@ -90,8 +105,6 @@ class operator_step {
     std::string dead_letter;
     std::string waits_for;
   };
-  /// Receives a record and its name, and returns true if the record is a result.
-  using work_visitor = std::function<bool(section, const std::string& name, StoredMessage::Reader)>;
 
   template <class F>
   auto with_index(F f) const {
@@ -139,13 +152,31 @@ class operator_step {
     if (page.next) reply_.setCursor(data_of(fmt::format("{} {}", page.next->slot, page.next->key)));
   }
 
+  void fail(OperatorRequest::Fail::Reader order) {
+    if (owner_.is_multi_writer)
+      throw rejected{"`entities fail` needs leader-follower replication, but " + owner_.name() +
+                     " has several writers, and so has neither flows nor open requests"};
+    view_.use_reserve();
+    const auto key = text_of(order.getKey());
+    if (!dispatcher_.fail_entity(order.getEntity().cStr(), key, order.getReason().cStr(),
+                                 order.getAbandons()))
+      throw rejected{
+          fmt::format("nothing to fail: {} {} has neither an unfinished flow nor an open request",
+                      order.getEntity().cStr(), quote_key(key))};
+    dispatcher_.finish();
+  }
+
   // -- Searching
 
   /// Returns the next names of `part` after `after`. `owners` is a prefix of the owner_name() of
-  /// the wanted records, and applies only to the ordered sections.
+  /// the wanted records, and applies only to the ordered sections and to the summaries, of which
+  /// only unfinished flows are returned.
   std::vector<std::string> next_names(section part, const std::string& owners,
                                       const std::string& after) const {
     constexpr std::size_t chunk = 128;
+    if (part == section::summary)
+      return with_index(
+          [&](const partition_work& work) { return work.flows.owners(owners, after, chunk); });
     if (part != section::dead && part != section::message)
       return records_.names(part, owners, after, chunk);
     std::vector<std::string> names;
@@ -178,19 +209,20 @@ class operator_step {
     return names;
   }
 
-  /// Visits the work in `part` after the name `after`, which advances. Returns false if a limit has
-  /// stopped the search.
-  bool search(section part, const std::string& owners, std::string& after,
-              const work_visitor& visit) {
+  /// Calls `visit(part, name, Record::Reader)`, which returns true for a result, for the records in
+  /// `part` after the name `after`, which advances. Returns false if a limit has stopped the
+  /// search.
+  template <class Record = StoredMessage, class Visit>
+  bool search(section part, const std::string& owners, std::string& after, const Visit& visit) {
     for (auto names = next_names(part, owners, after); !names.empty();
          names = next_names(part, owners, after))
       for (auto& name : names) {
         if (++examined_ > examined_records_max || examined_bytes_ > examined_bytes_max ||
             results_ == count_max_)
           return false;
-        const stored_message work{part == section::sent
-                                      ? records_.get(section::effect, effect_of_sent(name))
-                                      : records_.get(part, name)};
+        const stored_record<Record> work{part == section::sent
+                                             ? records_.get(section::effect, effect_of_sent(name))
+                                             : records_.get(part, name)};
         if (work.exists()) {
           examined_bytes_ += work.bytes().size();
           results_ += visit(part, name, *work) ? 1u : 0u;
@@ -201,16 +233,19 @@ class operator_step {
   }
 
   bool add_work(section part, const std::string& name, StoredMessage::Reader work) {
-    const bool may_wait = (part == section::timer || part == section::message) &&
-                          work.getReceiver().getService().cStr() == owner_.name();
+    const bool may_wait =
+        (part == section::timer || part == section::message || part == section::aside) &&
+        work.getReceiver().getService().cStr() == owner_.name();
+    std::string reason = may_wait ? dispatcher_.reason_to_wait(0, work) : "";
+    if (part == section::aside)
+      reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
     found_.push_back({edited_copy(work,
                                   [](auto copy) {
                                     if (copy.getBody().size() > shown_body_bytes_max)
                                       copy.disownBody();
                                     if (copy.getAnswer().isReply()) copy.getAnswer().initReply(0);
                                   }),
-                      part == section::dead ? name : "",
-                      may_wait ? dispatcher_.reason_to_wait(0, work) : ""});
+                      part == section::dead ? name : "", std::move(reason)});
     return true;
   }
 
@@ -219,12 +254,34 @@ class operator_step {
                       StoredMessage::Reader work) {
     const auto since_ms = part == section::timer ? work.getDueMillis() : work.getCreatedMillis();
     if (view_.now_ms() - since_ms < filter.getAgeMillis()) return false;
-    const auto before = stuck_keys_.size();
+    const auto before = found_keys_.size();
     for (const auto party : {work.getSender(), work.getReceiver()})
-      if (stuck_keys_.size() == before && is_of_type(party, filter.getEntities()) &&
+      if (found_keys_.size() == before && is_of_type(party, filter.getEntities()) &&
           text_of(party.getKey()).starts_with(text_of(filter.getEntities().getKey())))
-        stuck_keys_.emplace(text_of(party.getKey()));
-    return stuck_keys_.size() > before;
+        found_keys_.emplace(text_of(party.getKey()));
+    return found_keys_.size() > before;
+  }
+
+  /// Adds the keys of the unfinished flows of `entities` for which `selects(flow)` is true.
+  template <class Predicate>
+  void search_flows(message::EntityAddress::Reader entities, std::string after, Predicate selects) {
+    const auto type = std::string{entities.getName().cStr()} + '\0';
+    const auto visit = [&](section, const std::string& owner,
+                           message::EntitySummary::Reader summary) {
+      return is_unfinished(summary.getFlow()) && selects(summary.getFlow()) &&
+             found_keys_.insert(owner.substr(type.size(), owner.size() - type.size() - 1)).second;
+    };
+    if (entities.getService().cStr() == owner_.name() &&
+        !search<message::EntitySummary>(
+            section::summary, type + std::string{text_of(entities.getKey())}, after, visit))
+      reply_.setCursor(data_of(fmt::format("{} {}", work_sections.size(), after)));
+  }
+
+  void find_flows(OperatorRequest::Reader request) {
+    const auto filter = request.getFindWork().getFlows();
+    search_flows(filter.getEntities(), split_cursor(request.getCursor()).second,
+                 [&](message::Flow::Reader flow) { return is_selected_flow(filter, flow); });
+    set_keys(found_keys_);
   }
 
   void find_work(OperatorRequest::Reader request) {
@@ -240,13 +297,18 @@ class operator_step {
     auto [index, after] = split_cursor(request.getCursor());
     for (; index < work_sections.size(); ++index, after.clear()) {
       const auto part = work_sections[index].first;
+      if (part == section::awaited && !filter.isStuck()) continue;
       // An effect is stored under its sender, whereas a rule names the effect.
       const bool has_owner = filter.isStuck() || part != section::sent;
       if (search(part, has_owner ? (receiver + '\0').append(key) : "", after, visit)) continue;
       reply_.setCursor(data_of(fmt::format("{} {}", index, after)));
       break;
     }
-    set_keys(stuck_keys_);
+    if (filter.isStuck() && index == work_sections.size())
+      search_flows(filter.getStuck().getEntities(), after, [&](message::Flow::Reader flow) {
+        return view_.now_ms() - flow.getSinceMillis() >= filter.getStuck().getAgeMillis();
+      });
+    set_keys(found_keys_);
     set_work();
   }
 
@@ -257,7 +319,12 @@ class operator_step {
     const auto owner = owner_name(entity.getName().cStr(), key);
     const bool is_home = entity.getService().cStr() == owner_.name() &&
                          owner_.partition_of_entity(entity.getName().cStr(), key) == partition_;
+    std::vector<std::string> awaited;
     const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
+      if (part == section::awaited) {
+        awaited.push_back(edited_copy(work, [](auto) {}));
+        return true;
+      }
       const auto is_entity = [&](auto party) {
         return is_of_type(party, entity) && text_of(party.getKey()) == key;
       };
@@ -275,6 +342,8 @@ class operator_step {
     reply_.setCutLists(kj::arrayPtr(cut.data(), cut.size()));
     set_work();
     if (!is_home) return;
+    auto notes = reply_.initAwaited(static_cast<unsigned>(awaited.size()));
+    for (unsigned i = 0; i < notes.size(); ++i) notes.set(i, data_of(awaited[i]));
     if (const auto state = view_.get(stored_entity_key(entity.getName().cStr(), key)))
       reply_.setState(data_of(*state));
     const stored_record<message::EntitySummary> summary{records_.get(section::summary, owner)};
@@ -326,7 +395,7 @@ class operator_step {
   std::size_t examined_bytes_ = 0;
   std::size_t results_ = 0;
   std::vector<found_work> found_;
-  std::set<std::string> stuck_keys_;
+  std::set<std::string> found_keys_;
 };
 
 }  // namespace

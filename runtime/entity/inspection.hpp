@@ -1,10 +1,10 @@
 #pragma once
 /// Executes message::OperatorRequest, with which an operator reads the entities and the pending
-/// work of one partition, sets park rules, and starts broadcasts.
+/// work of one partition, sets park rules, starts broadcasts, and fails flows.
 ///
-/// Each request does a bounded amount of work, and is safe to repeat. A search that is not complete
-/// returns a cursor. Messages have no index by key, because that would slow down every send, so a
-/// search walks the channels.
+/// Each request does a bounded amount of work, and all but `fail` are safe to repeat. A search that
+/// is not complete returns a cursor. Messages have no index by key, because that would slow down
+/// every send, so a search walks the channels.
 
 #include "runtime/entity/entity_host.hpp"
 

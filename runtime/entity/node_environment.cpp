@@ -64,7 +64,7 @@ void node_environment::count(work_kind kind, message::StoredMessage::Reader work
         {{"service", type.service},
          {"receiver", type.receiver},
          {"type", host_.type_name(type)},
-         {"kind", name_of(kind)},
+         {"kind", name_of(type.kind)},
          {"outcome", std::string{outcome}}});
   counter->second.add();
 }

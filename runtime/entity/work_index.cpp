@@ -1,6 +1,7 @@
 #include "runtime/entity/work_index.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flow_record.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/key_hash.hpp"
@@ -57,13 +58,12 @@ void update_effect(partition_work& work, std::string_view name,
   if (queue->second.size() == 0) work.effects.erase(queue);
 }
 
-void update_tally(partition_work& work, const hidden_key& key,
-                  std::optional<std::string_view> value) {
+void update_tally(work_tally& tally, const hidden_key& key, std::optional<std::string_view> value) {
   const auto part = static_cast<unsigned>(key.section);
   if (value)
-    work.tally.put(part, key.name, *stored_message{*value}, value->size());
+    tally.put(part, key.name, *stored_message{*value}, value->size());
   else
-    work.tally.erase(part, key.name);
+    tally.erase(part, key.name);
 }
 
 }  // namespace
@@ -186,16 +186,21 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return backlog.count > 0;
     }
     case section::message: update_kept_message(work, key.name, value, get); [[fallthrough]];
-    case section::request: update_tally(work, key, value); return false;
-    case section::timer: update_tally(work, key, value); [[fallthrough]];
+    case section::request: update_tally(work.tally, key, value); return false;
+    case section::timer: update_tally(work.tally, key, value); [[fallthrough]];
     case section::job:
     case section::reply:
       update_timer(work, scheduled_name(key.section, key.name), value);
       return value.has_value();
     case section::effect:
-      update_tally(work, key, value);
+      update_tally(work.tally, key, value);
       update_effect(work, key.name, value);
       return true;
+    case section::aside:
+      update_tally(work.tally, key, value);
+      update_tally(work.aside, key, value);
+      return false;
+    case section::summary: update_flow(work, key.name, value); return false;
     case section::park: work.park_rules = value.value_or(""); return value.has_value();
     case section::dead:
       if (value)
@@ -205,6 +210,16 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return false;
     default: return false;
   }
+}
+
+void work_index::update_flow(partition_work& work, std::string_view owner,
+                             std::optional<std::string_view> value) const {
+  if (!value) return work.flows.erase(owner);
+  const stored_record<message::EntitySummary> summary{*value};
+  if (!is_unfinished(summary->getFlow())) return work.flows.erase(owner);
+  const auto entity = std::ranges::find(receivers_, owner.substr(0, owner.find('\0')),
+                                        &detail::receiver_info::name);
+  if (entity != receivers_.end()) work.flows.put(owner, *entity, summary->getFlow());
 }
 
 /// A full index forgets all messages, so that a stuck channel cannot occupy the space for ever. The
@@ -280,6 +295,11 @@ std::uint64_t work_index::backlog_bytes(std::uint32_t partition, const std::stri
   return sum;
 }
 
+std::uint64_t work_index::aside_bytes(std::uint32_t partition) const {
+  const std::lock_guard lock{mutex_};
+  return partitions_.at(partition).aside.sum_of_types().bytes;
+}
+
 outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
   const std::lock_guard lock{mutex_};
   outbox_status total{.blocked = blocked_};
@@ -294,6 +314,9 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
     // The name of an effect record starts with the time of the send.
     for (const auto& [name, queue] : work.effects)
       add({queue.size(), queue.bytes(), queue.first_created_ms()});
+    if (const auto aside = work.aside.sum_of_types(); aside.count > 0)
+      add({aside.count, aside.bytes, aside.oldest_ms});
+    work.flows.add_to(total.flows);
     total.timers += work.tally.count(work_kind::timer);
     work.tally.add_to(total.types);
     for (const auto& [type, sample] : work.unknown_entity_types)

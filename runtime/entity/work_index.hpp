@@ -1,7 +1,7 @@
 #pragma once
 /// An in-memory index of the background work in one service's local replicas: non-empty channels,
-/// timers, jobs, pending effects and dead letters. Records are stored by hash, so without this
-/// index a new leader would have to scan all records to find the next timer.
+/// timers, jobs, pending effects, dead letters and unfinished flows. Records are stored by hash, so
+/// without this index a new leader would have to scan all records to find the next timer.
 ///
 /// Every replica maintains the index from its commit hook. After a reset, the relay rebuilds a
 /// partition's index by scanning the local replica in chunks. Both happen on the event loop, in
@@ -10,6 +10,7 @@
 /// The index says where to look, and each request of the relay checks the records again. Only the
 /// recent messages of a leader are taken as they are; see work_index::next_messages(). Thread-safe.
 
+#include "runtime/entity/flow_tally.hpp"
 #include "runtime/entity/work_tally.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/record_kinds.hpp"
@@ -22,6 +23,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -107,6 +109,8 @@ struct partition_work {
   std::map<std::string, schedule, std::less<>> effects = {};
   std::set<std::string, std::less<>> dead_letters = {};
   work_tally tally = {};
+  work_tally aside = {};  ///< The messages that are set aside, which `tally` counts too.
+  flow_tally flows = {};
   /// The entity types that the records have and the program lacks, each with a bounded sample of
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
   std::map<std::string, std::set<std::uint64_t>> unknown_entity_types = {};
@@ -119,7 +123,7 @@ struct partition_work {
 
 /// The totals of one service on one node, for status and metrics.
 struct outbox_status {
-  std::uint64_t messages = 0;  ///< Includes the pending effects.
+  std::uint64_t messages = 0;  ///< Includes pending effects and messages that are set aside.
   std::uint64_t bytes = 0;
   std::optional<std::int64_t> oldest_ms = {};
   std::uint64_t timers = 0;
@@ -130,6 +134,7 @@ struct outbox_status {
   std::set<std::string> unknown_entity_types = {};
   /// The serialized ParkRules of the partitions that have rules.
   std::map<std::uint32_t, std::string> park_rules = {};
+  flow_totals flows = {};
 
   /// Returns the age of the oldest message at `now_ms`, or 0 if there is no message.
   std::uint64_t age_ms(std::int64_t now_ms) const {
@@ -142,9 +147,10 @@ class work_index {
   /// Returns the value of the record with a stored key.
   using record_getter = std::function<record_bytes(std::string_view stored_key)>;
 
-  /// `kinds` must outlive the index.
-  work_index(std::uint32_t partitions, const record_kinds& kinds)
-      : kinds_(kinds), partitions_(partitions) {}
+  /// `kinds` and `receivers` must outlive the index.
+  work_index(std::uint32_t partitions, const record_kinds& kinds,
+             std::span<const detail::receiver_info> receivers = {})
+      : kinds_(kinds), receivers_(receivers), partitions_(partitions) {}
 
   /// Forgets the work of `partition`, and requests a scan of the local replica.
   void reset(std::uint32_t partition);
@@ -180,6 +186,8 @@ class work_index {
   /// with `is_effect`, `SERVICE/EFFECT`.
   std::uint64_t backlog_bytes(std::uint32_t partition, const std::string& destination,
                               bool is_effect) const;
+  /// Returns the size of the messages that are set aside in `partition`.
+  std::uint64_t aside_bytes(std::uint32_t partition) const;
   /// Returns the totals of all partitions, or only of `partition`.
   outbox_status status(std::optional<std::uint32_t> partition = {}) const;
   /// Sets outbox_status::blocked.
@@ -199,8 +207,11 @@ class work_index {
   void continue_scan(std::uint32_t partition, const record_scanner& scan, const record_getter& get);
   void update_kept_message(partition_work& work, std::string_view name,
                            std::optional<std::string_view> value, const record_getter& get);
+  void update_flow(partition_work& work, std::string_view owner,
+                   std::optional<std::string_view> value) const;
 
   const record_kinds& kinds_;
+  std::span<const detail::receiver_info> receivers_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;

@@ -6,7 +6,9 @@
 namespace understudy::entities {
 
 const char* name_of(work_kind kind) {
-  return std::array{"message", "answer", "timer", "effect", "request"}[static_cast<unsigned>(kind)];
+  return std::array{"message", "answer",       "timer",        "effect",
+                    "request", "cancellation", "continuation", "fan-out"}[static_cast<unsigned>(
+      kind)];
 }
 
 work_kind kind_of(message::StoredMessage::Reader work) {
@@ -18,6 +20,10 @@ work_kind kind_of(message::StoredMessage::Reader work) {
 }
 
 work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
+  using purpose = message::StoredMessage::Purpose;
+  if (work.getPurpose() == purpose::CANCELLATION) kind = work_kind::cancellation;
+  if (work.getPurpose() == purpose::CONTINUATION) kind = work_kind::continuation;
+  if (work.getPurpose() == purpose::END_OF_FAN_OUT) kind = work_kind::fan_out;
   return {kind, work.getReceiver().getService(), work.getReceiver().getName(), work.getType()};
 }
 
@@ -44,13 +50,20 @@ void work_tally::erase(unsigned section, std::string_view name) {
   if (--total.count == 0) types_.erase(type);
 }
 
+void work_tally::counts::add_to(work_total& sum) const {
+  sum.count += count;
+  sum.bytes += bytes;
+  sum.oldest_ms = std::min(sum.oldest_ms, by_second.begin()->first * 1000);
+}
+
 void work_tally::add_to(std::map<work_type, work_total>& sums) const {
-  for (const auto& [type, total] : types_) {
-    auto& sum = sums[type];
-    sum.count += total.count;
-    sum.bytes += total.bytes;
-    sum.oldest_ms = std::min(sum.oldest_ms, total.by_second.begin()->first * 1000);
-  }
+  for (const auto& [type, total] : types_) total.add_to(sums[type]);
+}
+
+work_total work_tally::sum_of_types() const {
+  work_total sum;
+  for (const auto& [type, total] : types_) total.add_to(sum);
+  return sum;
 }
 
 std::uint64_t work_tally::count(work_kind kind) const {

@@ -14,11 +14,21 @@
 
 namespace understudy::entities {
 
-enum class work_kind : unsigned char { message, answer, timer, effect, request };
+enum class work_kind : unsigned char {
+  message,
+  answer,
+  timer,
+  effect,
+  request,
+  cancellation,
+  continuation,
+  fan_out
+};
 
-/// Returns "message", "answer", "timer", "effect" or "request".
+/// Returns the name of `kind` in the status and the metrics.
 const char* name_of(work_kind kind);
-/// Returns the kind of a record of the sections message, timer, effect, request or dead.
+/// Returns the kind of a record of the sections message, timer, effect, request, aside or dead.
+/// Ignores the purpose of the record.
 work_kind kind_of(message::StoredMessage::Reader work);
 
 struct work_type {
@@ -27,7 +37,10 @@ struct work_type {
   std::string receiver;
   std::uint64_t type = 0;
 
+  /// Returns the type of `work`. A purpose other than `work` takes precedence over `kind`.
   static work_type of(work_kind kind, message::StoredMessage::Reader work);
+  /// Returns true if such work waits while the program has no handler for it.
+  bool needs_handler() const { return kind < work_kind::request; }
   friend auto operator<=>(const work_type&, const work_type&) = default;
 };
 
@@ -52,12 +65,16 @@ class work_tally {
   void add_to(std::map<work_type, work_total>& sums) const;
   /// Returns the number of records of `kind`.
   std::uint64_t count(work_kind kind) const;
+  /// Returns the sum over all types.
+  work_total sum_of_types() const;
 
  private:
   struct counts {
     std::uint64_t count = 0;
     std::uint64_t bytes = 0;
     std::map<std::int64_t, std::uint64_t> by_second;
+
+    void add_to(work_total& sum) const;
   };
   struct item {
     std::map<work_type, counts>::iterator type;

@@ -23,7 +23,10 @@ enum class outcome_kind {
   unknown,
   /// An entity has executed the request and keeps it open, but has not replied within the timeout.
   /// Only a call of an entity's handler with a `responder` can end so.
-  accepted
+  accepted,
+  /// An entity has executed the request and kept it open, and then its client or an operator has
+  /// cancelled it. No reply will follow. The changes of the request's handler stay.
+  cancelled
 };
 
 /// Returns true if `reason` means that the handler ran, and threw `rejected` or `forbidden`.

@@ -30,7 +30,9 @@ constexpr bool is_answered(request_result result) {
 
 /// Returns the result of a request whose outcome has the given kind and reason.
 constexpr request_result result_of(outcome_kind kind, message::Reason reason) {
-  if (kind == outcome_kind::done || kind == outcome_kind::accepted) return request_result::done;
+  if (kind == outcome_kind::done || kind == outcome_kind::accepted ||
+      kind == outcome_kind::cancelled)
+    return request_result::done;
   if (reason == message::Reason::INTERNAL_ERROR) return request_result::error;
   if (kind == outcome_kind::unknown) return request_result::unknown;
   switch (reason) {

@@ -39,6 +39,8 @@ understudy_test_run(chat_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/
 understudy_test_run(orders_processes LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/orders_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/operator_test.py $<TARGET_FILE:flows>)
+understudy_test_run(flow_repair LABEL cluster
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/repair_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
 understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.py $<TARGET_FILE:orders>)

@@ -56,9 +56,14 @@ struct entities_options {
   std::vector<std::string> words = {};  ///< [SERVICE] RECEIVER, and the further arguments.
   std::string prefix = {};
   std::string stuck = {};  ///< A time such as "5m", or empty.
+  std::string step = {};
+  std::string needed_step = {};
+  std::string reason = {};
   std::string key = {};
   std::string id = {};  ///< Of a broadcast. Empty selects a random id.
   std::uint32_t rate = 1000;
+  bool unfinished = false;
+  bool abandon = false;
   bool discard = false;
   bool json = false;
 };

@@ -82,6 +82,12 @@ void print_entity(const json& report) {
     for (const auto& step : (*flow)["steps"])
       print_line("  {}: {}{}", field(step, "name"), field(step, "status"),
                  step["awaited"] == 0 ? "" : ", awaited answers: " + field(step, "awaited"));
+    if (flow->contains("step"))
+      print_line("at step {} for {}", field(*flow, "step"),
+                 span_text(report["time_ms"].get<std::int64_t>() -
+                           (*flow)["since_ms"].get<std::int64_t>()));
+    for (const auto& each : flow->value("awaits", json::array()))
+      print_line("awaits {}", each.get<std::string>());
   }
   for (const auto& table : report.value("tables", json::array())) {
     print_line("table {}: {} rows", field(table, "name"), field(table, "size"));
@@ -92,6 +98,10 @@ void print_entity(const json& report) {
     print_line("{}: {}", list == std::string_view{"pending"} ? "pending work" : "dead letters",
                report[list].size());
     if (!report[list].empty()) print_work(report[list], report["time_ms"]);
+  }
+  if (const auto awaited = report.value("awaited", json::array()); !awaited.empty()) {
+    print_line("sends that await an answer: {}", awaited.size());
+    print_work(awaited, report["time_ms"]);
   }
   for (const auto& each : report["incomplete"]) print_line("{}", each.get<std::string>());
 }
@@ -129,6 +139,7 @@ class entities_client {
         throw command_failure{"there is no broadcast " + options_.id};
       return print_line("cancelled; the messages that were sent are still delivered");
     }
+    if (options_.action == "fail") return fail_entity(take_receiver(1));
     const auto path = take_receiver(options_.action == "list"      ? 0
                                     : options_.action == "inspect" ? 1
                                                                    : 2);
@@ -162,8 +173,8 @@ class entities_client {
   }
 
  private:
-  /// Every request is safe to repeat, so a failover only delays the command. A node waits for
-  /// a leader by itself, so a request that has used up the request timeout is not repeated.
+  /// Sends a request that is safe to repeat, so a failover only delays the command. A node waits
+  /// for a leader by itself, so a request that has used up the request timeout is not repeated.
   json send(const char* method, const std::string& path, query_parameters query = {},
             std::string body = {}) const {
     std::erase_if(query, [](const auto& each) { return each.second.empty(); });  // Absent options.
@@ -235,17 +246,60 @@ class entities_client {
   }
 
   void list_keys(const std::string& path) const {
-    expect_words(0, 0, "entities list ENTITY [--prefix P] [--stuck 5m]");
+    expect_words(0, 0,
+                 "entities list ENTITY [--prefix P] [--stuck 5m | --unfinished | --step NAME]");
     const bool only_stuck = !options_.stuck.empty();
-    query_parameters query{{"prefix", options_.prefix}};
+    const auto& step = options_.step.empty() ? options_.needed_step : options_.step;
+    const bool is_search = only_stuck || options_.unfinished || !step.empty();
+    query_parameters query{
+        {"prefix", options_.prefix}, {"step", options_.step}, {"needs_step", options_.needed_step}};
+    if (options_.unfinished) query.emplace("unfinished", "true");
     if (only_stuck) query.emplace("stuck_seconds", std::to_string(parse_seconds(options_.stuck)));
     std::set<std::string> printed;  // An entity can have stuck work on several pages.
-    for_each_page((only_stuck ? "entities/" : "services/") + path, query, [&](const json& page) {
+    for_each_page((is_search ? "entities/" : "services/") + path, query, [&](const json& page) {
       for (const auto& key : page["keys"])
-        if (!only_stuck || printed.insert(key.get<std::string>()).second)
+        if (!is_search || printed.insert(key.get<std::string>()).second)
           options_.json ? print_json(key) : print_line("{}", key.get<std::string>());
       return true;
     });
+    // A misspelled name must not suggest that the step can be removed.
+    if (printed.empty() && !step.empty() && !has_step(path, step))
+      print_line(stderr, "warning: {} has no step {} in this program", path, step);
+  }
+
+  bool has_step(const std::string& path, const std::string& name) const {
+    for (const auto& service : application_.services)
+      for (const auto& entity : service.receivers())
+        for (const auto& step : entity.steps)
+          if (service.name() + "/" + entity.name == path &&
+              (step.name == name || step.stored_name == name))
+            return true;
+    return false;
+  }
+
+  /// Does not use send(), because a repeated request with --abandon would give up a further step.
+  void fail_entity(const std::string& path) const {
+    expect_words(1, 1, "entities fail ENTITY KEY --reason TEXT [--abandon]");
+    http_request request{"POST",
+                         "/api/v1/entities/" + path + "/fail",
+                         "",
+                         {{"key", words_[0]}, {"reason", options_.reason}}};
+    if (options_.abandon) request.query.emplace("abandon", "true");
+    // call_first_reachable() would try the next node after the timeout page of a proxy.
+    const auto nodes = admin_nodes(config_);
+    const auto alive = std::ranges::find_if(nodes, [&](const node_config* node) {
+      auto probe = call_node(config_, *node, {"GET", "/healthz", ""}, call_timeout(config_));
+      return probe && probe->status == 200;
+    });
+    if (alive == nodes.end())
+      throw command_failure{"no node responds; `status` shows the cause", exit_failed};
+    auto response = call_node(config_, **alive, request, 2 * call_timeout(config_));
+    if (response && response->status == 200)
+      return print_line("accepted: any undos run in the background; `entities inspect` shows them");
+    auto text = response ? explanation_in(*response) : response.error().text;
+    if (!response || response->status == 504)
+      text += "; the outcome is unknown, so run `entities inspect` before you repeat the command";
+    throw command_failure{text, exit_failed};
   }
 
   void list_pending(const std::string& path, const query_parameters& query) const {

@@ -62,6 +62,8 @@ class call_result {
   /// Returns true if an entity has executed the request and keeps it open, but has not replied
   /// within the timeout. The request survives failovers. caller::resume() waits again.
   bool accepted() const { return outcome() == outcome_kind::accepted; }
+  /// Returns true if an entity has executed the request, which was then cancelled without a reply.
+  bool cancelled() const { return outcome() == outcome_kind::cancelled; }
   /// Returns the id of the open request if the call is accepted, and otherwise an empty string.
   const std::string& id() const { return result().id; }
   /// Returns true if the request was certainly not executed.

@@ -44,7 +44,8 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
           [this, &pool](const kj::Exception& error) { return on_connection_error(pool, error); })
       .then([this, &pool, &access](attempt_result ended) -> kj::Promise<call_outcome> {
         auto& last = ended.outcome;
-        if (last.kind == outcome_kind::done) return std::move(last);
+        if (last.kind == outcome_kind::done || last.kind == outcome_kind::cancelled)
+          return std::move(last);
         if (last.kind == outcome_kind::accepted) {  // Waits again until the deadline of the call.
           call_.resumed = last.id;
           const auto pause = (on_accepted_ ? 0 : 20) * kj::MILLISECONDS;

@@ -92,6 +92,8 @@ attempt_result interpret_failure(const http_response& response) {
   const auto reason_or = [&](Reason fallback) {
     return reason_named(string_of(member_of(body, "reason")), fallback);
   };
+  if (status == 410 && string_of(member_of(body, "outcome")) == "cancelled")
+    return {{outcome_kind::cancelled, Reason::NONE, std::move(text)}};
   const bool is_rejected = string_of(member_of(body, "outcome")) == "rejected";
   // 408: the request arrived too slowly. 421: another node has the address. 429: too many requests.
   if (status == 408 || status == 421 || status == 429 || (status == 503 && is_rejected)) {

@@ -48,7 +48,9 @@ result<http_response> call_with_event_loop(const endpoint& address, const http_r
                  .wait(io.waitScope);
     error = {errc::io_failed, "timed out waiting for a response from " + to_string(address)};
     auto client = kj::newHttpClient(kj_header_table(), *socket);
-    const auto method = request.method == "POST" ? kj::HttpMethod::POST : kj::HttpMethod::GET;
+    const auto method = request.method == "POST"     ? kj::HttpMethod::POST
+                        : request.method == "DELETE" ? kj::HttpMethod::DELETE
+                                                     : kj::HttpMethod::GET;
     auto headers = kj_headers_of(request, to_string(address));
     if (!credentials.authorization().empty())
       headers.add("Authorization", credentials.authorization().c_str());

@@ -546,7 +546,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
                             const kj::HttpHeaders& headers, kj::AsyncInputStream& body,
                             Response& response) override {
     is_head_ = method == kj::HttpMethod::HEAD;
-    request_ = {method == kj::HttpMethod::POST ? "POST" : "GET", "", "", {}, copy_headers(headers)};
+    request_ = {is_head_ ? "GET" : kj::str(method).cStr(), "", "", {}, copy_headers(headers)};
     if (!decode_target(target, request_))
       return channel_.fail(http_error(400, "the URL is malformed"));
     cors_ = settings_.cors_headers_for(request_);

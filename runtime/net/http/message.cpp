@@ -77,7 +77,7 @@ http_headers login_challenge() {
 }
 
 const char* reason_phrase(int status) {
-  constexpr std::array<std::pair<int, const char*>, 20> reasons{
+  constexpr std::array<std::pair<int, const char*>, 21> reasons{
       {{200, "OK"},
        {202, "Accepted"},
        {400, "Bad Request"},
@@ -87,6 +87,7 @@ const char* reason_phrase(int status) {
        {405, "Method Not Allowed"},
        {408, "Request Timeout"},
        {409, "Conflict"},
+       {410, "Gone"},
        {412, "Precondition Failed"},
        {413, "Content Too Large"},
        {415, "Unsupported Media Type"},

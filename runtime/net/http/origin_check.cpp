@@ -59,10 +59,10 @@ http_response preflight_response(http_headers headers) {
     auto refusal = http_error(
         405,
         "OPTIONS is only for the paths of services, from an origin in http_origins of [cluster]");
-    refusal.headers.emplace("Allow", "GET, HEAD, POST");
+    refusal.headers.emplace("Allow", "GET, HEAD, POST, DELETE");
     return refusal;
   }
-  headers.insert({{"Access-Control-Allow-Methods", "GET, POST"},
+  headers.insert({{"Access-Control-Allow-Methods", "GET, POST, DELETE"},
                   {"Access-Control-Allow-Headers",
                    "Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Prefer"},
                   {"Access-Control-Max-Age", "600"}});

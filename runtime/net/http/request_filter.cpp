@@ -69,7 +69,7 @@ void request_filter::start_next_request() {
 
 void request_filter::reject(int status, std::string_view text) {
   if (!rejection_) rejection_ = http_error(status, text);
-  if (status == 405) rejection_->headers.emplace("Allow", "GET, HEAD, POST");
+  if (status == 405) rejection_->headers.emplace("Allow", "GET, HEAD, POST, DELETE");
 }
 
 bool request_filter::step(std::string_view& rest) {
@@ -128,8 +128,9 @@ void request_filter::check_request_line(std::string_view line) {
       std::ranges::any_of(line, is_control_character))
     return reject(400, "the request line is not valid HTTP/1.1");
   if (!protocol.starts_with("HTTP/1.")) return reject(505, "only HTTP/1.1 is supported");
-  if (method != "GET" && method != "HEAD" && method != "POST" && method != "OPTIONS")
-    return reject(405, "only GET, HEAD and POST are supported");
+  if (method != "GET" && method != "HEAD" && method != "POST" && method != "DELETE" &&
+      method != "OPTIONS")
+    return reject(405, "only GET, HEAD, POST and DELETE are supported");
   const auto target = line.substr(0, target_end).substr(method.size() + 1);
   if (!is_valid_target(target)) return reject(400, "the URL is malformed");
   if (has_vanishing_segment(target))

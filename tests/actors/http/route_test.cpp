@@ -130,7 +130,8 @@ TEST_F(Routes, AreThoseOfTheReference) {
   std::istringstream page{
       *load_text(std::string{root ? root : "."} + "/docs/reference/commands.md")};
   for (std::string line; std::getline(page, line);)
-    if (line.starts_with("| `GET ") || line.starts_with("| `POST "))
+    if (line.starts_with("| `GET ") || line.starts_with("| `POST ") ||
+        line.starts_with("| `DELETE "))
       documented.insert(line.substr(0, line.rfind('|', line.size() - 2) + 1));
   EXPECT_THAT(documented, testing::ContainerEq(declared));
 }

@@ -98,7 +98,8 @@ TEST_F(EffectHttp, SendsTheIdempotencyKeyTheHeadersAndTheBody) {
           .body,
       "POST k a/b x " + binary);
   EXPECT_EQ(client.send({"HEAD", base + "200"}).body, "");
-  EXPECT_THAT(client.send({"PUT", base + "200", "{}"}).body, HasSubstr("only GET, HEAD and POST"));
+  EXPECT_THAT(client.send({"PUT", base + "200", "{}"}).body,
+              HasSubstr("only GET, HEAD, POST and DELETE"));
 }
 
 TEST_F(EffectHttp, ThrowsOnlyForTheStatusesThatARetryMayCure) {

@@ -136,7 +136,7 @@ TEST_F(RequestParsing, RejectsAmbiguousFraming) {
 
 TEST_F(RequestParsing, RejectsUnsupportedAndMalformedRequests) {
   EXPECT_EQ(rejection_status("PRI * HTTP/2.0\r\n"), 505);
-  EXPECT_EQ(rejection_status("DELETE / HTTP/1.1\r\n"), 405);
+  EXPECT_EQ(rejection_status("PUT / HTTP/1.1\r\n"), 405);
   EXPECT_EQ(rejection_status("OPTIONS / HTTP/1.1\r\n\r\n"), 405);
   EXPECT_EQ(rejection_status("hello\r\n"), 400);
   EXPECT_EQ(rejection_status("GET x HTTP/1.1\r\n"), 400);

@@ -48,7 +48,7 @@ class Options(unittest.TestCase):
         self.assertEqual(os.listdir(self.directory), ["orders.toml"], words)
 
     def test_every_action_refuses_foreign_options_and_empty_values(self):
-        for program, count in ((PROGRAM, 42), (GUARD, 15)):
+        for program, count in ((PROGRAM, 43), (GUARD, 15)):
             table = dict(actions_of(program))
             self.assertEqual(len(table), count)
             known = {name: takes_value for options in table.values() for name, takes_value in options.items()}
@@ -64,6 +64,7 @@ class Options(unittest.TestCase):
         admin, revoke = "--admin " + self.admin, "--revoke 0123456789ab"
         for command, *options in (
                 ("entities send product Restock", "--all", "--prefix a", "--key a"), ("entities send product Restock", "--key a", "--rate 5"),
+                ("entities list order", "--stuck 1s", "--unfinished", "--step a", "--needs-step a"),
                 ("users remove bob", "--file f", "--data d", admin), ("settings apply", "--data d", admin),
                 ("restore --from f", "--verify-only", admin), ("losses --data d", "--json", "--replay"), ("losses", "--data d", admin),
                 ("dead-letters discard", "0-1", "--all"), ("pending park partners", "--key a", "--key b"), ("nodes token", "--uses 2", "--replace b"),
@@ -74,6 +75,7 @@ class Options(unittest.TestCase):
     def test_an_incomplete_command_is_refused(self):
         for command, text in (("entities send product Restock", "exactly one"), ("pending list --key a", "--key"), ("recover --lost b,", "--lost"),
                               ("dead-letters replay", "--all"), ("nodes pause c", "c"), ("nodes drian c", "drain"), ("entities", "inspect"),
+                              ("entities fail order o", "--reason"),
                               ("lead -n a --partition 010", "zeros"), ("pending park partners --key -cf", "--key"),
                               ("pending park partners --key --discard", "--key"), ("pending park --key= partners", "--key")):
             self.expect_refusal(command.split(), text)

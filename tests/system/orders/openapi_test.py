@@ -47,6 +47,9 @@ def test_document(cluster):
     call("order/{key}/Place", "o", {"sku": "tea", "count": 1, "total": 1}, 200)
     accepted = call("order/{key}/Place", "p", {"sku": "tea", "count": 1, "total": 2000}, 202)
     call("order/{key}/Place", "p", None, 202, "?id=" + accepted["id"])
+    path = "/api/v1/services/orders/order/{key}/Place"
+    status, reply = cluster.request("a", "DELETE", path.format(key="p") + "?id=" + accepted["id"], None, {"Prefer": "wait=60"})
+    check((status, is_valid(reply, document["paths"][path]["delete"]["responses"]["200"])), (200, True), "a cancellation")
     path = "/api/v1/services/orders/product/{key}/Restock"
     status, error = cluster.request("a", "POST", path.format(key="tea"), {}, {"Content-Encoding": "gzip"})
     check((status, is_valid(error, document["paths"][path]["post"]["responses"]["default"])), (415, True), "an error of HTTP")
@@ -68,6 +71,7 @@ def test_origins(cluster, allowed_port, other_port):
             page.command("/url", {"url": f"http://127.0.0.1:{port}/"})
             check(fetch(page, "api/v1/services/orders/product/jam/Restock", write), 200 if is_allowed else "blocked", "a write")
             check(fetch(page, "api/v1/services/orders/product/none"), 404 if is_allowed else "blocked", "an error")
+            check(fetch(page, "api/v1/services/orders/order/o/Place?id=1", 'method: "DELETE"'), 404 if is_allowed else "blocked", "a DELETE")
             check(fetch(page, "api/v1/status"), "blocked", "the status")
     check(cluster.request("a", "GET", "/api/v1/services/orders/product/jam")[1], {"stock": 1}, "the stock")
     check(cluster.request("a", "POST", "/api/v1/nodes/pause", {}, {"Origin": f"http://127.0.0.1:{allowed_port}"})[0], 403, "an operator's path")

@@ -114,7 +114,9 @@ function describeEntity(response) {
   if (!canOperate) return response.body;
   const {exists, state, entity: _entity, time_ms: _now, ...parts} = JSON.parse(response.body);
   const details = Object.entries(parts).filter(([, value]) => value != null && value.length !== 0);
+  const {step, since_ms: since, awaits = []} = parts.flow ?? {};
   return [exists ? JSON.stringify(state) : "The entity does not exist.",
+    ...(step ? [`at step ${step} since ${new Date(since).toLocaleString()}`] : []), ...awaits.map(each => `awaits ${each}`),
     ...details.map(([name, value]) => `${name}: ${JSON.stringify(value, null, 2)}`)].join("\n");
 }
 

@@ -63,11 +63,6 @@ std::string validate_parts(const receiver_info& receiver) {
     if (step.is_final && step.undo)
       return "the final step \"" + step.name + "\" of " + receiver.name +
              " has an undo, which would never run: remove the undo or as_final()";
-    if (step.name != step.stored_name &&
-        (step.stored_name.empty() ||
-         std::ranges::count(receiver.steps, step.stored_name, &step_info::stored_name) > 1))
-      return "the former name of the step \"" + step.name + "\" of " + receiver.name +
-             " is empty, or belongs to another step";
   }
   const auto error = check_unique_names(receiver, "table", receiver.tables);
   for (const auto& each : receiver.steps)

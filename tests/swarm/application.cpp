@@ -14,24 +14,39 @@ void perform(Job::Reader job) {
 }
 
 struct bank : effect {
-  using messages = list<Charge>;
+  using messages = list<Charge, Order>;
   explicit bank(outside_world* outside) : outside_(outside) {}
   void on(Charge::Reader charge) {
     outside_->effect_ids[charge.getJob().getId()].emplace(id());
     if (attempt() == 1 && charge.getJob().getId() % 4 == 0) throw std::runtime_error{"try again"};
     perform(charge.getJob());
   }
+  /// Rejects a repeated charge, like a bank that is still executing the first attempt.
+  void on(Order::Reader order) {
+    const bool is_new = outside_->actions[order.getId()].insert(order.getAction()).second;
+    if (!is_new && order.getAction() == Order::Action::CHARGE) throw rejected{"409"};
+    if (is_new && order.getId() % 5 == static_cast<unsigned>(order.getAction()))
+      throw retry_after{std::chrono::milliseconds{200}, "the response is lost"};
+  }
 
  private:
   outside_world* outside_;
 };
 
+void fill_order(Order::Builder order, Start::Reader start, Order::Action action) {
+  order.setId(start.getJob().getId());
+  order.setAction(action);
+}
+
 service make_shop(const cluster_config& config, outside_world& outside) {
   service shop{"shop"};
   shop.add<tally>("tally").add<courier>("courier").add<bank>("bank", &outside);
   if (!config.find_service("depot")) shop.add<inbox>("inbox");
-  if (config.find_service("shop")->replication == replication_pattern::leader_follower)
-    shop.add<board>("board").add<saga>("saga");
+  if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;
+  shop.add<board>("board").add<saga>("saga").add<parcel>("parcel").add<journey>("journey");
+  if (auto& plan = detail::service_access::receivers(shop).back().steps;
+      config.find_service("counter"))
+    plan.insert(plan.begin() + 1, {"screen", "screen", [](detail::invocation&) {}});
   return shop;
 }
 
@@ -154,6 +169,56 @@ void saga::deliver(mark_kind kind) {
   send<Deliver>(ref<inbox>{inbox_key(id)}).setMark(mark_of(id, kind));
 }
 
+void parcel::on(Await::Reader await, responder<Total> parent) {
+  edit().setStart(await.getStart());
+  edit().setRequest(parent.id());
+  start_steps();
+}
+
+void parcel::linger() {
+  if (read().getStart().getBackground().getEnding() != Job::Ending::SUCCEED)
+    throw rejected{"no address"};
+  timer<Due>(std::chrono::milliseconds{read().getStart().getDelayMillis()});
+}
+
+void parcel::ship() {
+  fill_order(send<Order>(ref<bank>{}), read().getStart(), Order::Action::SHIP);
+}
+
+void parcel::deliver(mark_kind kind) {
+  const auto id = read().getStart().getJob().getId();
+  send<Deliver>(ref<inbox>{inbox_key(id)}).setMark(mark_of(id, kind));
+}
+
+void journey::on(Await::Reader await, responder<Total> client) {
+  edit().setStart(await.getStart());
+  edit().setRequest(client.id());
+  start_steps();
+  perform(await.getStart().getJob());
+}
+
+void journey::pay() {
+  fill_order(send<Order>(ref<bank>{}), read().getStart(), Order::Action::CHARGE);
+}
+
+void journey::refund() {
+  fill_order(send<Order>(ref<bank>{}), read().getStart(), Order::Action::REFUND);
+}
+
+void journey::deliver() {
+  send<Await>(ref<parcel>{"p" + key()}).setStart(read().getStart());
+  if (read().getStart().getJob().getId() % 3 == 0) timer<Due>(std::chrono::milliseconds{330});
+}
+
+void journey::finished(const ending& end) {
+  const auto id = read().getStart().getJob().getId();
+  send<Deliver>(ref<inbox>{inbox_key(id)})
+      .setMark(mark_of(id, end.done()        ? mark_kind::done
+                           : end.abandoned() ? mark_kind::abandoned
+                                             : mark_kind::failed));
+  reply<Total>(read().getRequest());
+}
+
 void desk::on(Once::Reader once, Total::Builder) {
   outside_->fencing_tokens[{outside_->now(), node().name}] = start_context().epoch.value;
   perform(once.getJob());
@@ -162,6 +227,7 @@ void desk::on(Once::Reader once, Total::Builder) {
 
 app make_application(const cluster_config& config, outside_world& outside) {
   app made{.name = "swarm", .version = config.find_service("counter") ? "2" : "1"};
+  outside.has_run_second_version |= made.version == "2";
   if (config.find_service("kv")) made.services.push_back(kv::make_service());
   if (config.find_service("shop")) made.services.push_back(make_shop(config, outside));
   if (config.find_service("depot")) made.services.emplace_back("depot").add<inbox>("inbox");

@@ -6,7 +6,7 @@
 ///   an inbox, where the workload finds work that was lost or repeated.
 /// - `depot`, which takes the inboxes, so that messages cross services and patterns.
 /// - `echo`, a stateless service, and `desk`, a singleton.
-/// - `counter`, which the second version of the program adds.
+/// - `counter`, which the second version of the program adds. That version also inserts a step.
 
 #include <understudy/app.hpp>
 #include <understudy/steps.hpp>
@@ -23,8 +23,10 @@ struct outside_world {
   std::function<duration()> now;
   std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
   std::map<std::uint64_t, std::set<std::string>> effect_ids;
+  std::map<std::uint64_t, std::set<Order::Action>> actions;  ///< By the partners of a `journey`.
   /// The singleton's epoch at the start of each of its handlers, by virtual time and node.
   std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
+  bool has_run_second_version = false;
 };
 
 enum class mark_kind : std::uint64_t {
@@ -34,6 +36,7 @@ enum class mark_kind : std::uint64_t {
   released,
   refunded,
   fired_early,
+  abandoned,
   count
 };
 constexpr std::uint64_t mark_of(std::uint64_t id, mark_kind kind) {
@@ -99,6 +102,45 @@ struct saga : steps<saga, Progress> {
 
  private:
   void deliver(mark_kind kind);
+};
+
+/// The child flow of a journey, whose last step is final.
+struct parcel : steps<parcel, Parcel> {
+  using messages = list<Await, Due>;
+  static auto plan() {
+    return std::array{step{"reserve", &parcel::reserve, &parcel::release},
+                      step{"linger", &parcel::linger}, step{"ship", &parcel::ship}.as_final()};
+  }
+  void on(Await::Reader await, responder<Total> parent);
+  void on(Due::Reader) {}
+  void reserve() { deliver(mark_kind::reserved); }
+  void release() { deliver(mark_kind::released); }
+  void linger();
+  void ship();
+  void finished(const ending&) { reply<Total>(read().getRequest()); }
+
+ private:
+  void deliver(mark_kind kind);
+};
+
+/// Pays, and starts a parcel. Its timeout, its client or an operator may cancel it at any time.
+struct journey : steps<journey, Journey> {
+  using requests = list<Await>;
+  using messages = list<Due, Cancel, answer<Await>>;
+  static auto plan() {
+    return std::array{step{"pay", &journey::pay, &journey::refund},
+                      step{"deliver", &journey::deliver}};
+  }
+  void on(Await::Reader await, responder<Total> client);
+  void on(Due::Reader) { fail("too late"); }
+  void on(Cancel::Reader) { timer<Due>(now_ms(), "cancel"); }
+  void on(answer<Await> delivered) {
+    if (delivered.done()) next();
+  }
+  void pay();
+  void refund();
+  void deliver();
+  void finished(const ending& end);
 };
 
 struct desk : actor {

@@ -54,6 +54,33 @@ class inbox_reader {
   std::map<std::string, std::multiset<std::uint64_t>> marks_;
 };
 
+/// Returns the promise of a flow that the journey `id` has broken, or null.
+const char* check_journey(std::uint64_t id, const recorded_job& job, deployment& cluster,
+                          kj::FunctionParam<std::size_t(mark_kind)> count) {
+  using enum Order::Action;
+  const auto& actions = cluster.outside.actions[id];
+  const auto done = count(mark_kind::done);
+  const auto failed = count(mark_kind::failed);
+  const auto abandoned = count(mark_kind::abandoned);
+  if (job.outcome == outcome_kind::rejected && !actions.empty())
+    return "a rejected request has started a flow";
+  if (done + failed + abandoned != 1)
+    return done + failed + abandoned + actions.size() > 0 || job.outcome == outcome_kind::done
+               ? "a flow has not ended once"
+               : nullptr;
+  if (abandoned == 1 && !cluster.outside.has_run_second_version)
+    return "a flow is abandoned without a missing step";
+  if (failed == 0 && actions != std::set{CHARGE, SHIP})
+    return "a flow is neither undone nor paid and shipped";
+  if (failed == 1 && actions.contains(SHIP)) return "a failed flow has shipped";
+  if (failed == 1 && actions.contains(CHARGE) && !actions.contains(REFUND))
+    return "a refund is lost";
+  const auto reserved = count(mark_kind::reserved);
+  return reserved > 1 || reserved != count(mark_kind::released) + 1 - failed
+             ? "a child's step or its undo has not run once"
+             : nullptr;
+}
+
 /// Returns the promise that the background work of `job` has broken, or null.
 const char* check_background(std::uint64_t id, const recorded_job& job, deployment& cluster,
                              inbox_reader& inboxes) {
@@ -70,6 +97,11 @@ const char* check_background(std::uint64_t id, const recorded_job& job, deployme
   if (job.outcome == outcome_kind::rejected && endings + effects > 0)
     return "a rejected request has started work";
   if (!sender.keeps_commits || !receiver.keeps_commits) return nullptr;
+  if (job.kind == "journeys")
+    return check_journey(id, job, cluster, [&](mark_kind kind) {
+      // An inbox with several writers may handle a mark twice.
+      return std::min(inboxes.count(id, kind), has_leader(receiver) ? SIZE_MAX : 1);
+    });
   if (inboxes.count(id, fails ? mark_kind::done : mark_kind::failed) > 0)
     return "work has the wrong ending";
   const bool is_durable = job.outcome == outcome_kind::done &&

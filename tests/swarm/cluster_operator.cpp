@@ -7,6 +7,8 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "tests/swarm/workload.hpp"
 
 #include "messages/leader_follower.capnp.h"
 
@@ -232,8 +234,10 @@ void cluster_operator::change_users() {
     (void)users.add(
         {.name = name, .role = user_role::write, .secret_hashes = {hash_secret(secret_of(name))}});
   users_.erase(name);
+  const auto revised =
+      revise_users(before.text, users.to_toml(), cluster_.world().now() / 1ms, false);
   const auto fill = [&](auto command) {
-    write_text({users.to_toml(), before.version}, command.initUpdateShared().initUsers());
+    write_text({*revised, before.version}, command.initUpdateShared().initUsers());
   };
   if (send((adds ? "users add " : "users remove ") + name, fill).empty()) users_[name] = adds;
 }
@@ -413,11 +417,30 @@ std::string cluster_operator::finish() {
   cluster_.console().use_services_of(*file.parse());
   auto remaining = continue_recovery();
   if (remaining.empty()) follow_advice();
-  remaining += continue_joins();
+  remaining += continue_joins() + fail_blocked_flows();
   const auto view = cluster_.view();
   if (view->are_moves_paused)
     remaining += send("resume", [](auto command) { command.setResumeMoves(); });
   return remaining;
+}
+
+/// After a rollback, ends the flows that have started the step of the second version.
+std::string cluster_operator::fail_blocked_flows() {
+  const std::string prefix{"journey\0", 8};
+  for (const auto& name : cluster_.reachable()) {
+    const auto host = cluster_.world().node(name).context()->entity_host;
+    const auto* shop = host ? host->find_service("shop") : nullptr;
+    if (shop == nullptr || shop->index.status().flows.by_missing_step.empty()) continue;
+    std::vector<call_result<message::OperatorReply>> calls;
+    for (std::uint32_t partition = 0; partition < shop->partitions; ++partition)
+      for (const auto& owner : shop->index.with(partition, [&](const auto& work) {
+             return work.flows.owners(prefix, "", SIZE_MAX);
+           }))
+        calls.push_back(fail_journey(cluster_, name, owner.c_str() + prefix.size()));
+    for (auto& each : calls) each.wait();
+    return name + " has flows with a missing step";
+  }
+  return {};
 }
 
 // -- Helpers

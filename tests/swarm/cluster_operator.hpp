@@ -58,6 +58,7 @@ class cluster_operator {
   void restart(const std::string& name);
   void await_readiness(const std::string& name);
   std::string continue_joins();
+  std::string fail_blocked_flows();
   std::string continue_recovery();
   void follow_advice();
   void remove_misconfigured_nodes();

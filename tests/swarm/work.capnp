@@ -37,6 +37,13 @@ struct Start {
 struct Await { start @0 :Start; }
 struct Publish { start @0 :Start; }
 struct Progress { start @0 :Start; request @1 :Text; }
+struct Journey { start @0 :Start; request @1 :Text; }
+struct Parcel { start @0 :Start; request @1 :Text; }
+struct Order {
+  id @0 :UInt64;
+  action @1 :Action;
+  enum Action { charge @0; refund @1; ship @2; }
+}
 
 struct Once { job @0 :Job; }
 struct Repeatable { job @0 :Job; }

@@ -1,6 +1,8 @@
 #include "tests/swarm/workload.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/entity/stored_record.hpp"
+#include "runtime/service/hidden_keys.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -13,7 +15,27 @@ void write_command(kv::Command::Builder command, const names& words) {
   for (unsigned i = 0; i < arguments.size(); ++i) arguments.set(i, data_of(words[i]));
 }
 
+template <class Fill>
+call_result<message::OperatorReply> call_as_operator(deployment& cluster, const std::string& node,
+                                                     const std::string& key, Fill fill) {
+  return cluster.client(node).call<message::OperatorRequest, message::OperatorReply>(
+      service_ref{"shop"}, [&](auto request) {
+        request.setPartition(partition_of(key, cluster.config().find_service("shop")->partitions));
+        fill(request);
+      });
+}
+
 }  // namespace
+
+call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
+                                                 const std::string& key) {
+  return call_as_operator(cluster, node, key, [&](auto request) {
+    auto order = request.initFail();
+    order.setEntity("journey");
+    order.setKey(data_of(key));
+    order.setReason("by hand");
+  });
+}
 
 call_result<kv::Reply> call_kv(simulated_client& client, const names& words,
                                const submit_options& options) {
@@ -56,6 +78,7 @@ const std::vector<workload::kind>& workload::table() {
                                       {"late_replies", "shop", &workload::send_background, true},
                                       {"fan_outs", "shop", &workload::send_background, true},
                                       {"steps", "shop", &workload::send_background, true},
+                                      {"journeys", "shop", &workload::send_journey, true},
                                       {"stateless", "echo", &workload::send_unreplicated},
                                       {"idempotent", "echo", &workload::send_unreplicated},
                                       {"singleton", "desk", &workload::send_unreplicated}};
@@ -374,6 +397,47 @@ void workload::attempt_background(const request& next, Start::Reader start) {
     track_job(next, client.call<Await>(ref<saga>{std::to_string(next.id)}, fill, next.options));
   else
     track_job(next, client.call<Publish>(ref<courier>{key}, fill, next.options));
+}
+
+void workload::send_journey(request next) {
+  next.options.idempotency_key = next.id;
+  track_job(next, cluster_.client(next.node).call<Await>(
+                      ref<journey>{std::to_string(next.id)},
+                      [&](auto out) { fill_start(out.initStart(), next); }, next.options));
+  if (random_.bernoulli(0.5))
+    send_later(draw_retry_delay(), next, [this](const request& placed) { cancel_journey(placed); });
+}
+
+/// Uses `entities fail`, `entities send --key`, or the request behind a DELETE.
+void workload::cancel_journey(const request& placed) {
+  const auto key = std::to_string(placed.id);
+  const auto send_message = [&](message::OperatorRequest::Builder out) {
+    auto order = out.initSend();
+    order.setId("cancel");
+    order.setEntity("journey");
+    order.setKey(data_of(key));
+    order.setType(capnp::typeId<Cancel>());
+    order.setBody(data_of(entities::serialize<Cancel>([](auto) {})));
+    order.setRatePerSecond(1);
+  };
+  const auto cancel_request = [&](message::Invoke::Builder out) {
+    out.setEntity("journey");
+    out.setKey(data_of(key));
+    out.setType(capnp::typeId<Await>());
+    out.setResume('k' + entities::sortable_hex(placed.id));
+    out.setCancels(true);
+  };
+  const auto ignore = [](const auto&) {};
+  switch (random_.between(0, 2)) {
+    case 0: return track(placed, fail_journey(cluster_, placed.node, key), ignore);
+    case 1:
+      return track(placed, call_as_operator(cluster_, placed.node, key, send_message), ignore);
+    default:
+      track(placed,
+            cluster_.client(placed.node)
+                .call<message::Invoke, message::LateReply>(service_ref{"shop"}, cancel_request),
+            ignore);
+  }
 }
 
 void workload::send_watch(request next) {

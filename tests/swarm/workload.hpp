@@ -8,6 +8,7 @@
 #include "tests/swarm/tally_history.hpp"
 
 #include "apps/kv/kv.capnp.h"
+#include "messages/inspection.capnp.h"
 
 namespace understudy::swarm {
 
@@ -50,6 +51,10 @@ inline std::int64_t number_in(Total::Reader reply) {
   return reply.getValue();
 }
 
+/// Sends the request of `entities fail journey KEY` through `node`.
+call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
+                                                 const std::string& key);
+
 class workload {
  public:
   /// Returns the kinds of requests that a cluster with `config` supports.
@@ -90,6 +95,8 @@ class workload {
   void send_pipeline(request next);
   void send_background(request next);
   void attempt_background(const request& next, Start::Reader start);
+  void send_journey(request next);
+  void cancel_journey(const request& placed);
   void send_watch(request next);
   void send_unreplicated(request next);
 

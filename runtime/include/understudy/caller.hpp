@@ -50,6 +50,8 @@ class call_result {
  public:
   /// @internal Creates a handle for `state`.
   explicit call_result(std::shared_ptr<detail::call_state> state) : state_(std::move(state)) {}
+  /// @internal Returns the wrapped call.
+  const std::shared_ptr<detail::call_state>& state() const { return state_; }
 
   /// Returns true once the call has an outcome of any kind.
   bool completed() const { return state_->is_complete(); }

@@ -37,11 +37,21 @@ struct cart : us::entity<Cart> {
   }
 };
 
+struct waiting_list : us::entity<Cart> {
+  using requests = us::list<Reserve>;
+  using messages = us::list<us::cancelled<Reserve>>;
+  using tables = us::list<us::table<Reserve, "waiting">>;
+
+  void on(Reserve::Reader, us::responder<Added> sender) { rows<Reserve>().edit(sender.id()); }
+  void on(us::cancelled<Reserve> request) { rows<Reserve>().erase(request.id()); }
+};
+
 struct model : us::effect {
   using messages = us::list<Prompt>;
   void on(Prompt::Reader prompt, Completion::Builder out) {
     const auto response = http().post("https://model.example.com/complete", prompt.getText());
-    if (!response.ok()) throw us::rejected{response.body};
+    if (response.status == 400) throw us::rejected{response.body};
+    if (!response.ok()) throw std::runtime_error{response.body};
     out.setText(response.body);
   }
 };

@@ -204,8 +204,7 @@ TEST(Scaling, ReplacesADeadNode) {
   EXPECT_TRUE(
       nodes.prints("status", "degraded: node a is unreachable.*\n.*run --join.*nodes remove a"));
   EXPECT_THAT(nodes.run("nodes remove a", 1), HasSubstr("join another node first"));
-  EXPECT_THAT(nodes.run("nodes drain x", 2),
-              HasSubstr("the cluster has no node x; choose a, b or c"));
+  EXPECT_THAT(nodes.run("nodes drain x", 2), HasSubstr("the cluster has no node \"x\""));
   nodes.cluster.join("d", "c");
   ASSERT_TRUE(nodes.cluster.wait_until_ready());
   EXPECT_THAT(nodes.run("nodes remove a"), HasSubstr("a is removed"));

@@ -72,7 +72,7 @@ struct StoredMessage {
   struct ChildFlow {
     isUndone @0 :Bool;       # True if the flow has undone all its steps, and so has not acted.
     isFinal @1 :Bool;        # True if a final step of the flow may have acted.
-    reply @2 :Data;          # The reply of a flow that has not succeeded.
+    reply @2 :Data;          # The reply of a flow that has not succeeded. In an open request: a reply that waits for the undos.
   }
 }
 
@@ -93,6 +93,7 @@ struct Job {
     cancelSends @5;          # Cancels the open requests that a step has sent, up to `position`.
     closeRequests @6;        # Cancels the requests that an entity holds open, for an operator.
     resumeEntity @7;         # Handles the messages that were set aside for an entity.
+    cancelEffects @8;        # Like cancelSends, for the step's effects.
   }
   kind @0 :Kind;
   table @1 :UInt64;          # The id of the table.
@@ -101,6 +102,7 @@ struct Job {
   sent @4 :UInt64;           # The number of messages so far.
   ratePerSecond @5 :Float64; # For a broadcast: the limit in this partition.
   isFinished @6 :Bool;       # A finished broadcast stays for a day, so that a retry repeats nothing.
+  repeats @7 :Bool;          # For cancelSends: an operator asks again, since a receiver may have refused.
 }
 
 struct EntitySummary {
@@ -146,7 +148,7 @@ struct Flow {
     mayHaveActed @6 :Bool;
     deadTimers @7 :UInt32;   # The number of the step's timers that are dead letters.
     cancelledThrough @8 :UInt32;  # The sends up to this position were cancelled.
-    hasUndo @9 :Bool;        # As in the version that has run the step.
+    hasUndo @9 :Bool;        # As in the version that has run the step, or true after an abandoned child flow.
     isFinal @10 :Bool;
     isGivenUp @11 :Bool;     # True if an operator lets the flow end without the complete undo.
   }

@@ -39,11 +39,13 @@ void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is
               }));
 }
 
-void send_cancellation(outbox& records, const std::string& name) {
+void send_cancellation(outbox& records, const std::string& name, bool repeats) {
   using purpose = message::StoredMessage::Purpose;
   const std::string bytes{*records.get(section::awaited, name)};
   const stored_message note{bytes};
-  if (note->getIsCancelled() || note->hasEffectId() || note->getPurpose() != purpose::WORK) return;
+  if ((note->getIsCancelled() && !repeats) || note->hasEffectId() ||
+      note->getPurpose() != purpose::WORK)
+    return;
   const auto to = note->getReceiver();
   const auto partition = records.environment().partition_of(
       {to.getService().cStr(), to.getName().cStr()}, text_of(to.getKey()));

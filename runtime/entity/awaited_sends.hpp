@@ -21,8 +21,8 @@ std::string note_name(std::string_view owner, message::StoredMessage::Reader wor
 
 /// Gives `sent`, whose other fields are set, a ticket, and stores its note.
 void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is_effect);
-/// Sends the cancellation for the note `name`, once. Does nothing for an effect or a fan-out, which
-/// end at their sender.
-void send_cancellation(outbox& records, const std::string& name);
+/// Sends the cancellation for the note `name`, and only with `repeats` a second one. Does nothing
+/// for an effect or a fan-out, which end at their sender.
+void send_cancellation(outbox& records, const std::string& name, bool repeats = false);
 
 }  // namespace understudy::entities

@@ -44,6 +44,15 @@ bool is_input_of_step(StoredMessage::Reader pending) {
          (kind_of(pending) == work_kind::answer || kind_of(pending) == work_kind::timer);
 }
 
+/// Returns true if the step or undo that has sent `answer` may still succeed. It then needs its
+/// answer handler, which might find that the reply is a failure, or send the refund.
+bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
+  using status = message::Flow::Step::Status;
+  const auto step = current_step_of(flow);
+  return step.getNumber() == answer.getStep() && !step.getIsGivenUp() &&
+         (step.getStatus() == status::RUNNING || step.getStatus() == status::UNDOING);
+}
+
 }  // namespace
 
 /// The name of a timer starts with an entity type, and so never with '.'.
@@ -198,11 +207,8 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
         outbox_.get(section::summary, owner_at(receiver))};
     if (const auto step = find_unknown_step(*entity, summary->getFlow()); !step.empty())
       return describe(receiver) + " " + unknown_step_text(step);
-    // The missing handler might have found that the reply is a failure, so only a failed flow
-    // continues without it.
     if (kind_of(pending) == work_kind::answer && pending.getStep() != 0)
-      needs_handler &= pending.getNeedsHandler() &&
-                       summary->getFlow().getPhase() == message::Flow::Phase::RUNNING;
+      needs_handler &= pending.getNeedsHandler() && may_succeed(summary->getFlow(), pending);
   }
   if (entity == nullptr || (handler == nullptr && needs_handler))
     return fmt::format(
@@ -255,12 +261,17 @@ std::optional<std::string> dispatcher::resume_entity(std::string_view owner) {
   const std::string bytes{*outbox_.get(section::aside, names.front())};
   const stored_message pending{bytes};
   const auto work = key_hash(environment_.service_name() + '/' + names.front());
-  if (auto reason = reason_to_wait(work, *pending); !reason.empty()) return reason;
+  auto reason = reason_to_wait(work, *pending);
+  // After `entities fail`, a message from outside must not hold up the undos behind it.
+  const bool may_park = job->hasFailure() && is_for_program(*pending) &&
+                        !is_input_of_step(*pending) &&
+                        (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
+  if (!reason.empty() && !may_park) return reason;
   outbox_.put(section::job, job_name, edited_copy(*job, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
-  handle(work, *pending);
+  reason.empty() ? handle(work, *pending) : fail(work, *pending, parked_outcome, reason);
   return "";
 }
 
@@ -273,11 +284,12 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
     run_message(to, pending, work);
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
-    if (is_deliberate(cause) && is_input_of_step(pending) && !pending.getIsUndo()) {
-      environment_.count(kind_of(pending), pending, "rejected");
-      return runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending,
-                          cause.text);
-    }
+    if (is_deliberate(cause) && is_input_of_step(pending) && !pending.getIsUndo()) try {
+        runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text);
+        return environment_.count(kind_of(pending), pending, "rejected");
+      } catch (const rejected&) {
+        // The step has too many timers to cancel. A dead letter keeps the channel moving.
+      }
     if (cause.reason != message::Reason::INTERNAL_ERROR)
       return fail(work, pending, "rejected", cause.text);
     // Only operators see a dead letter, whereas the sender may show its answer to a client.
@@ -329,6 +341,8 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
   if (pending.getPurpose() == StoredMessage::Purpose::CONTINUATION)
     return runner_.continue_flow({*to.entity, key, work}, pending,
                                  /*is_replay=*/pending.hasFailure());
+  if (to.handler == nullptr && is_for_program(pending) && pending.getNeedsHandler())
+    return runner_.skip({*to.entity, key}, pending, "this version lacks the answer's handler");
   const auto answered = pending.getAnswer();
   const auto empty_type = capnp::typeId<message::Empty>();
   const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
@@ -385,7 +399,19 @@ void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader
 bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
                              bool abandons) {
   detail::check_entity_key(key);
-  return runner_.fail_entity({any_entity(entity), key}, reason, abandons);
+  const auto& type = any_entity(entity);
+  const auto job_name = resume_job_name(owner_name(entity, key));
+  const stored_message job{outbox_.get(section::job, job_name)};
+  const stored_record<message::EntitySummary> summary{
+      outbox_.get(section::summary, owner_name(entity, key))};
+  const bool only_frees_undos = job.exists() && !job->hasFailure() && !abandons &&
+                                summary->getFlow().getPhase() == message::Flow::Phase::UNDOING &&
+                                find_unknown_step(type, summary->getFlow()).empty();
+  if (!only_frees_undos && !runner_.fail_entity({type, key}, reason, abandons)) return false;
+  if (job.exists())
+    outbox_.put(section::job, job_name,
+                edited_copy(*job, [&](auto changed) { changed.setFailure(shortened(reason)); }));
+  return true;
 }
 
 /// The request ends without its handler if that throws, or has crashed a node.

@@ -118,10 +118,7 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   request_budget{environment_.limits().handler_bytes}.run([&] {
     code();
     if (!steps_ || (input_.handler != nullptr && input_.handler->is_read_only)) return;
-    // The sender of a cancelled request waits only for the undos.
-    if (steps_->has_ended())
-      if (const auto end = steps_->outcome(); end.failure && requests().is_marked(end.request))
-        requests().close(end.request, *end.failure);
+    if (steps_->has_ended()) requests().on_end_of_flow(steps_->outcome());
     steps_->advance();
   });
   new_state_ = run_.state.edited_bytes();
@@ -175,11 +172,10 @@ void entity_transaction::cancel_timer(const std::string& record_name) {
   if (staged->second) outgoing_[*std::exchange(staged->second, std::nullopt)].is_dropped = true;
 }
 
-void entity_transaction::cancel_effect(std::string_view sent, std::uint64_t step) {
+void entity_transaction::cancel_effect(std::string_view sent) {
   const std::string name{effect_of_sent(sent)};
   const stored_message pending{records_.get(section::effect, name)};
   if (!pending.exists()) return;
-  if (step != 0 && pending->getStep() != step) return charge_.add(pending.bytes().size());
   if (cancelled_effects_.insert(name).second)
     charge_change(sent.size() + (pending->getWantsAnswer() ? pending.bytes().size() : 0));
 }
@@ -209,7 +205,7 @@ void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
                            "a message to an entity cannot be cancelled unless its handler takes a "
                            "responder and the sender lists its answer"};
   cancel_timer(record_name);
-  for (const auto& each : effects) cancel_effect(each, 0);
+  for (const auto& each : effects) cancel_effect(each);
   if (sends.has_requests) cancel_requests(id, name);
   if (sends.has_effects || sends.has_requests)
     for (auto& each : outgoing_)
@@ -270,19 +266,26 @@ void entity_transaction::cancel_timers_of(std::uint64_t step) {
       cancel_timer(name);
 }
 
-void entity_transaction::cancel_effects_of(std::uint64_t step) {
-  for (const auto& name : stored_names(section::sent, owner())) cancel_effect(name, step);
+/// Jobs cancel the work of a step, which may be more than one transaction can change.
+void entity_transaction::cancel_effects_of(std::uint64_t step, std::uint32_t through) {
+  if (through > 0 && awaits_answer(step, 0))
+    cancellation_jobs_[message::Job::Kind::CANCEL_EFFECTS] = {step, through};
 }
 
+/// Without the deadline, a mail about a failed charge would delay the refund for as long as the
+/// mail server is down.
 void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t through) {
-  if (through > 0 && awaits_answer(step, 0)) cancelled_step_ = {step, through};
+  constexpr std::int64_t parting_effect_ms = 60'000;
+  if (through > 0 && awaits_answer(step, 0))
+    cancellation_jobs_[message::Job::Kind::CANCEL_SENDS] = {step, through};
+  for (auto& each : outgoing_)
+    if (each.is_for_effect && each.tag.step == step && each.tag.position <= through &&
+        each.due_ms == 0)
+      each.due_ms = run_.now_ms + parting_effect_ms;
 }
 
-/// An answer, a timer or finished() that starts the steps continues the work of an earlier request.
 std::string entity_transaction::served_request() {
-  const bool is_request =
-      input_.handler != nullptr && (input_.call || kind_of(input_.pending) == work_kind::message);
-  return is_request ? requests().opened_id() : requests().only_open_id();
+  return requests().opened_id().empty() ? requests().only_open_id() : requests().opened_id();
 }
 
 // -- Open requests
@@ -447,9 +450,12 @@ void entity_transaction::commit_cancellations() {
     if (!mutant(bug::cancelled_effect_kept)) records_.erase_effect(name, *pending);
   }
   for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
-  if (cancelled_step_)
-    start_cancelling_sends(records_, entity_.name, run_.key, cancelled_step_->step,
-                           cancelled_step_->position);
+  for (const auto& [kind, last] : cancellation_jobs_)
+    start_cancelling(records_, kind, last.step, [&, through = last.position](auto job) {
+      set_address(job.initSender(), {environment_.service_name(), entity_.name}, run_.key);
+      job.setPosition(through);
+      job.getJob().setRepeats(input_.runs_no_code && !input_.pending.hasReceiver());
+    });
 }
 
 void entity_transaction::fill(const staged_message& staged,
@@ -478,7 +484,7 @@ void entity_transaction::fill(const staged_message& staged,
   if (is_in_step && staged.is_for_effect)
     sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(),
                                  records_.records().partition().index,
-                                 steps_->id_of_send(staged.tag, type)));
+                                 steps_->id_of_send(staged.tag, type, staged.name)));
   if (is_in_step || (staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer()))
     await_answer(records_, sent, staged.is_for_effect);
 }

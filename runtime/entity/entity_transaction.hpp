@@ -91,7 +91,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   bool has_timer(std::uint64_t step) override;
   bool awaits_answer(std::uint64_t step, std::uint32_t after) override;
   void cancel_timers_of(std::uint64_t step) override;
-  void cancel_effects_of(std::uint64_t step) override;
+  void cancel_effects_of(std::uint64_t step, std::uint32_t through) override;
   void cancel_requests_of(std::uint64_t step, std::uint32_t through) override;
   std::string served_request() override;
 
@@ -101,8 +101,8 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   /// Returns all names of `part` that start with `prefix`, and charges the handler for them.
   std::vector<std::string> stored_names(section part, const std::string& prefix);
   void cancel_timer(const std::string& record_name);
-  /// Cancels the effect to which `sent` refers, if it has the number `step` or `step` is 0.
-  void cancel_effect(std::string_view sent, std::uint64_t step);
+  /// Cancels the effect to which `sent` refers.
+  void cancel_effect(std::string_view sent);
   /// Cancels the requests with `type` and `name` that earlier transactions have sent.
   void cancel_requests(std::uint64_t type, std::string_view name);
   void charge_change(std::size_t bytes);
@@ -131,7 +131,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   std::map<std::string, std::optional<std::size_t>> timers_;
   std::set<std::string> cancelled_effects_;   ///< The names of their records.
   std::set<std::string> cancelled_requests_;  ///< The names of their notes.
-  std::optional<step_tag> cancelled_step_;    ///< The arguments of cancel_requests_of().
+  std::map<message::Job::Kind, step_tag> cancellation_jobs_;
   std::string answered_note_;  ///< The name of the note that the input answers, if any.
   std::optional<staged_requests> requests_;
   std::list<staged_table> tables_;

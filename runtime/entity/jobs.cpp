@@ -85,6 +85,7 @@ class job_step {
       case Job::Kind::END_EFFECT: return end_effect();
       case Job::Kind::PARK_EFFECTS: return park_effects();
       case Job::Kind::CANCEL_SENDS: return cancel_sends();
+      case Job::Kind::CANCEL_EFFECTS: return cancel_effects();
       case Job::Kind::CLOSE_REQUESTS: return close_requests();
       case Job::Kind::RESUME_ENTITY: break;  // The dispatcher fires this job like a timer.
     }
@@ -249,7 +250,18 @@ class job_step {
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
     walk(section::awaited, owner + sortable_hex(stored_.getStep()), job_step_items_max,
          [&](const std::string& note) {
-           if (note < end) send_cancellation(records_, note);
+           if (note < end) send_cancellation(records_, note, job_.getRepeats());
+         });
+  }
+
+  /// Takes few effects at a time, because each may be as large as a batch.
+  void cancel_effects() {
+    walk(section::sent, owner_at(stored_.getSender()), job_step_items_max / 32,
+         [&](const std::string& sent) {
+           if (const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
+               effect->getStep() == stored_.getStep() &&
+               effect->getPosition() <= stored_.getPosition())
+             handlers_.abandon_effect(effect_of_sent(sent), "the effect was cancelled");
          });
   }
 
@@ -339,14 +351,13 @@ bool end_broadcast(outbox& records, std::string_view id) {
   return true;
 }
 
-void start_cancelling_sends(outbox& records, std::string_view entity, std::string_view key,
-                            std::uint64_t step, std::uint32_t through) {
-  put_job(records, "cancel/" + sortable_hex(step), Job::Kind::CANCEL_SENDS,
-          records.records().now_ms(), [&](auto job) {
-            set_address(job.initSender(), {records.environment().service_name(), entity}, key);
-            job.setStep(step);
-            job.setPosition(through);
-          });
+void start_cancelling(outbox& records, Job::Kind kind, std::uint64_t step,
+                      const outbox::message_filler& fill) {
+  const auto name = "cancel/" + sortable_hex(step) + '/' + std::to_string(static_cast<int>(kind));
+  put_job(records, name, kind, records.records().now_ms(), [&](auto job) {
+    job.setStep(step);
+    fill(job);
+  });
 }
 
 void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,

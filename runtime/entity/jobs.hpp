@@ -12,7 +12,7 @@
 /// | cancelled/ID       | the memory of a cancelled broadcast                     |
 /// | send/ID/KEY        | the memory of an operator's message to one entity       |
 /// | effect/NAME        | the deadline of an effect                               |
-/// | cancel/STEP        | cancels the open requests that a step has sent          |
+/// | cancel/STEP/KIND   | cancels the effects or the open requests of a step      |
 /// | close/OWNER        | cancels an entity's open requests for an operator       |
 /// | resume/OWNER       | handles the messages that were set aside for an entity  |
 /// | park               | applies the park rules to the pending effects           |
@@ -41,9 +41,10 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
 /// Cancels a broadcast, and remembers its id for a day, so that a retry does not start it again.
 /// Returns false if the id is unknown.
 bool end_broadcast(outbox& records, std::string_view id);
-/// Cancels the requests that `step` of an entity has sent up to the position `through`.
-void start_cancelling_sends(outbox& records, std::string_view entity, std::string_view key,
-                            std::uint64_t step, std::uint32_t through);
+/// Starts the job cancelSends or cancelEffects for `step`. `fill` sets the sender and the last
+/// position.
+void start_cancelling(outbox& records, message::Job::Kind kind, std::uint64_t step,
+                      const outbox::message_filler& fill);
 /// Cancels the requests that an entity holds open now.
 void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
                             const std::string& reason);

@@ -68,6 +68,25 @@ void staged_requests::close(const std::string& id, std::string reason) {
   has_cancelled_ = true;
 }
 
+void staged_requests::on_end_of_flow(const flow_outcome& flow) {
+  if ((flow.failure && is_marked(flow.request)) ||
+      stored_message(record_of(flow.request))->hasChildFlow())
+    close(flow.request, flow.failure.value_or(""));
+}
+
+/// A parent must not start its undos before those of its child have ended.
+void staged_requests::hold_early_reply(const std::string& id) {
+  const auto early = endings_.find(id);
+  if (early == endings_.end() || !early->second.reply ||
+      !stored_message(record_of(id))->getWantsAnswer())
+    return;
+  records_.put(section::request, owner_ + id,
+               edited_copy(*stored_message{record_of(id)}, [&](auto request) {
+                 request.initChildFlow().setReply(data_of(to_bytes(*early->second.reply)));
+               }));
+  endings_.erase(early);
+}
+
 void staged_requests::end(std::string_view id, request_end how) {
   charge(record_of(id)->size());
   endings_.emplace(id, std::move(how));
@@ -85,12 +104,14 @@ std::size_t staged_requests::check_changes() {
 }
 
 std::optional<std::string> staged_requests::commit(const flow_outcome& flow) {
+  if (flow.is_undoing) hold_early_reply(flow.request);
   if (is_open(marked_))
     records_.put(section::request, owner_ + marked_,
                  edited_copy(*stored_message{record_of(marked_)},
                              [](auto request) { request.setIsCancelled(true); }));
   for (const auto& [id, how] : endings_)
-    if (id != opened_id_) commit_end(id, how, id == flow.request ? flow : flow_outcome{});
+    if (id != opened_id_)
+      commit_end(id, how, id == flow.request || flow.has_just_ended ? flow : flow_outcome{});
   if (opened_id_.empty()) return std::nullopt;
   if (const auto replied = endings_.find(opened_id_); replied != endings_.end())
     return to_bytes(*replied->second.reply);
@@ -107,7 +128,8 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
                                  const flow_outcome& flow) {
   const std::string bytes{*record_of(id)};
   const stored_message request{bytes};
-  const auto reply = how.reply ? to_bytes(*how.reply) : std::string{};
+  const auto reply =
+      how.reply ? to_bytes(*how.reply) : std::string{text_of(request->getChildFlow().getReply())};
   const auto set_result = [&](message::StoredMessage::Builder out, bool is_done) {
     out.setReplyType(request->getReplyType());
     is_done ? out.getAnswer().setReply(data_of(reply))
@@ -118,14 +140,14 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
     records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));
   if (request->getWantsAnswer() && records_.can_answer(*request))
     records_.answer(*request, [&](message::StoredMessage::Builder out) {
-      const bool is_done = how.reply && !flow.failure;
+      const bool is_done = !reply.empty() && !flow.failure;
       set_result(out, is_done);
       out.setIsAbandoned(!is_done && (!flow.is_undone || request->getIsCancelled()));
-      if (flow.request.empty()) return;
+      if (flow.request.empty() && !flow.has_just_ended) return;
       auto child = out.initChildFlow();
       child.setIsUndone(flow.is_undone);
       child.setIsFinal(flow.is_final);
-      if (!is_done && how.reply) child.setReply(data_of(reply));
+      if (!is_done) child.setReply(data_of(reply));
     });
   if (!request->getRequest().hasCaller()) return;
   const auto now_ms = records_.records().now_ms();

@@ -35,6 +35,8 @@ class staged_requests {
   bool is_marked(std::string_view id) const {
     return stored_message(record_of(id))->getIsCancelled();
   }
+  /// Ends the flow's request if it has only waited for the undos.
+  void on_end_of_flow(const flow_outcome& flow);
 
   /// Returns the id of the request that this transaction has opened, or an empty string.
   const std::string& opened_id() const { return opened_id_; }
@@ -63,6 +65,7 @@ class staged_requests {
   record_bytes record_of(std::string_view id) const;
   void charge(std::size_t bytes);
   void end(std::string_view id, request_end how);
+  void hold_early_reply(const std::string& id);
   void commit_end(const std::string& id, const request_end& how, const flow_outcome& flow);
 
   outbox& records_;

@@ -102,13 +102,15 @@ bool step_runner::is_unknown(const started_step& step) const {
 flow_outcome step_runner::outcome() const {
   if (ended_) return *ended_;
   return {request_, failed_step_.empty() ? std::nullopt : std::optional{reason_},
-          phase_ == phase::FAILED, final_step() != nullptr};
+          phase_ == phase::FAILED, final_step() != nullptr, phase_ == phase::UNDOING};
 }
 
-std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type) const {
+std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
+                                    std::string_view send_name) const {
   const auto& name = std::ranges::find(steps_, tag.step, &started_step::number)->name;
   return fmt::format("{:x}-{:x}-{}", id_,
-                     key_hash(fmt::format("{}/{}/{}", name, tag.is_undo, type)), tag.position);
+                     key_hash(fmt::format("{}/{}/{}/{}", name, tag.is_undo, type, send_name)),
+                     tag.position);
 }
 
 // -- The program's calls
@@ -143,6 +145,10 @@ void step_runner::refuse(const std::string& text) const {
 }
 
 step_runner::started_step* step_runner::join_step() {
+  if (owner_ == 0 && !current().empty() && cause_ != cause::request)
+    throw std::logic_error{entity_.name +
+                           " calls next() or wait() for an answer or a timer that belongs to no "
+                           "step; call require_step() first"};
   if (owner_ == 0 && !current().empty() && !steps_.back().is_leaving) owner_ = steps_.back().number;
   if (owner_ == 0) refuse("no step of this " + entity_.name + " is running");
   return is_late_ ? nullptr : owner();
@@ -155,13 +161,14 @@ void step_runner::next() {
 }
 
 void step_runner::retry() {
-  if (join_step() == nullptr) is_late_ = true;
+  if (owner_ == 0) return;
   verdict_ = verdict::retry;
   failure_.reset();
 }
 
 void step_runner::wait() {
   auto* step = join_step();
+  if (is_late_ && owner() != nullptr) is_interrupted_ = false;
   if (step == nullptr) return;
   if (step->state == status::UNDOING)
     throw std::logic_error{entity_.name + " calls wait() in an undo, which no request can end"};
@@ -210,9 +217,10 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
   if (step.state == status::UNDOING) return;
   step.may_have_acted |=
       cause_ == cause::answer && (is_done || answer.getIsAbandoned()) && !child.getIsUndone();
-  // An undo may take back a child flow that has succeeded, but not one that the step could not
-  // stop.
-  step.is_final |= child.getIsFinal() && (!step.has_undo || step.state == status::FAILED);
+  // An undo may take back a child flow past its final step only if that child has simply succeeded.
+  step.is_final |=
+      child.getIsFinal() && (!step.has_undo || !is_done || step.state == status::FAILED);
+  step.has_undo |= answer.hasChildFlow() && !is_done && !child.getIsUndone();
   if (step.state != status::FAILED) return;
   is_interrupted_ &= is_done;
   if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, 0)) return;
@@ -276,6 +284,7 @@ ending step_runner::end_flow(detail::invocation& run) {
                                  fmt::join(end.not_undone, ", "), reason_));
   upcoming_.clear();
   ended_ = outcome();
+  ended_->has_just_ended = true;
   has_changes_ = true;
   return end;
 }
@@ -350,7 +359,10 @@ void step_runner::claim_work(started_step* step) {
   bool has_work = false;
   work_.claim([&](bool is_timer) -> std::optional<step_tag> {
     has_work = true;
-    if (is_late_ && (is_timer || verdict_ == verdict::retry)) return std::nullopt;
+    if (is_late_ && (is_timer || verdict_ == verdict::retry)) {
+      is_interrupted_ &= step == nullptr;
+      return std::nullopt;
+    }
     if (step == nullptr) return step_tag{};
     return step_tag{step->number, is_timer ? 0 : ++step->sent, step->state == status::UNDOING};
   });
@@ -401,7 +413,7 @@ void step_runner::fail_step(std::uint32_t earlier) {
 void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
   step.cancelled_through = earlier;
   work_.cancel_timers_of(step.number);
-  work_.cancel_effects_of(step.number);
+  work_.cancel_effects_of(step.number, earlier);
   work_.cancel_requests_of(step.number, step.state == status::RUNNING ? earlier : step.sent);
 }
 

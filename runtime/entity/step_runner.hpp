@@ -39,9 +39,10 @@ class step_work {
   /// Returns true if a send of `step` beyond the position `after` will still lack its answer.
   virtual bool awaits_answer(std::uint64_t step, std::uint32_t after) = 0;
   virtual void cancel_timers_of(std::uint64_t step) = 0;
-  /// Cancels the effects that earlier transactions have started for `step`.
-  virtual void cancel_effects_of(std::uint64_t step) = 0;
-  /// Cancels the open requests that `step` has sent up to the position `through`.
+  /// Cancels the effects that `step` has started up to the position `through`.
+  virtual void cancel_effects_of(std::uint64_t step, std::uint32_t through) = 0;
+  /// Cancels the open requests that `step` has sent up to the position `through`, and limits the
+  /// time of such effects of the running code.
   virtual void cancel_requests_of(std::uint64_t step, std::uint32_t through) = 0;
   /// Returns the id of the open request on whose behalf the running code acts, or an empty string.
   virtual std::string served_request() = 0;
@@ -56,6 +57,8 @@ struct flow_outcome {
   std::optional<std::string> failure = {};
   bool is_undone = false;  ///< See message::StoredMessage::ChildFlow.
   bool is_final = false;
+  bool is_undoing = false;
+  bool has_just_ended = false;  ///< True in the transaction of finished().
 };
 
 /// Makes the step of `timer`, which has become a dead letter, wait for the operator. Otherwise the
@@ -101,7 +104,7 @@ class step_runner final : public detail::step_control {
   bool is_empty() const { return phase_ == phase::NONE; }
   /// Returns a text that identifies the send with `tag` in this partition, and that is the same if
   /// the flow reaches that send again after a restore.
-  std::string id_of_send(const step_tag& tag, std::uint64_t type) const;
+  std::string id_of_send(const step_tag& tag, std::uint64_t type, std::string_view send_name) const;
   void write(message::Flow::Builder out) const;
 
  private:

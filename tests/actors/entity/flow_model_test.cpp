@@ -148,7 +148,9 @@ class model_run {
   }
 
   bool is_irrevocable(const std::string& key, const std::string& step) {
-    if (!has_acted(key, step) || script(key, step).has_undo) return false;
+    if (!has_acted(key, step) ||
+        (script(key, step).has_undo && count(key + step, "abandoned") == 0))
+      return false;
     return script(key, step).is_final ||
            (script(key, step).does == work::child &&
             std::ranges::any_of(logged(key + step, "run"), [&](const auto& each) {
@@ -247,6 +249,37 @@ TEST_F(Flow, FailsAlthoughTheAnswersHandlerSendsAMail) {
   shop_.run_effect(attempt::rejected);
   EXPECT_EQ(story(), "run 0, undo 0, failed");
   EXPECT_TRUE(shop_.acted["p"].contains("mail 0"));
+}
+
+TEST_F(Flow, StartsItsUndoAlthoughThatMailNeverLeaves) {
+  start({{.reacts = reaction::mail}});
+  shop_.run_effect(attempt::rejected);
+  shop_.deliver();
+  shop_.pass_an_hour();
+  shop_.settle(/*is_bank_up=*/false);
+  EXPECT_EQ(shop_.logs["p"].back(), "undo 0");
+}
+
+TEST_F(Flow, WaitsForTheUndosOfAChildThatRepliesEarly) {
+  start({{}, {work::child}}, {{}, {work::signal}});
+  shop_.settle();
+  shop_.call<Stop>({"child", "p1"}, [](auto stop) { stop.setName("and reply"); });
+  shop_.settle(/*is_bank_up=*/false);
+  EXPECT_EQ(shop_.logs["p"].back(), "run 1");
+  EXPECT_EQ(story(), "run 0, run 1, undo 0, failed");
+}
+
+TEST_F(Flow, IsFailedByAnOperatorBehindAMessageOfAnotherVersion) {
+  start({{}, {work::signal}});
+  shop_.settle();
+  shop_.hidden.send("shop", 0, [](auto sent) {
+    us::entities::set_address(sent.initReceiver(), {"shop", "parent"}, "p");
+  });
+  shop_.cancel_as_client();
+  EXPECT_EQ(story(), "run 0, run 1, undo 1");
+  EXPECT_EQ(shop_.fail("p"), "");
+  EXPECT_EQ(story(), "run 0, run 1, undo 1, undo 0, failed");
+  EXPECT_EQ(shop_.names(section::dead).size(), 1u);
 }
 
 TEST_F(Flow, RetriesOnlyWhileTheStepRuns) {

@@ -122,7 +122,10 @@ struct flow : us::steps<flow<Depth>, Rows> {
   }
   void on(Due::Reader note) { this->log(note.getId().cStr()); }
   void on(Tick::Reader) { this->fail("too late"); }
-  void on(Stop::Reader) { this->fail("stopped"); }
+  void on(Stop::Reader stop) {
+    this->fail("stopped");
+    if (stop.hasName()) this->template reply<Notes>(this->read().getCursor());
+  }
   void finished(const us::ending& end) {
     for (const auto& each : end.not_undone) this->log("left " + each);
     this->log(end.done() ? "done" : end.abandoned() ? "abandoned" : "failed");

@@ -148,9 +148,10 @@ struct Flow {
     mayHaveActed @6 :Bool;
     deadTimers @7 :UInt32;   # The number of the step's timers that are dead letters.
     cancelledThrough @8 :UInt32;  # The sends up to this position were cancelled.
-    hasUndo @9 :Bool;        # As in the version that has run the step, or true after an abandoned child flow.
+    hasUndo @9 :Bool;        # As in the version that has run the step.
     isFinal @10 :Bool;
     isGivenUp @11 :Bool;     # True if an operator lets the flow end without the complete undo.
+    hasAbandonedChild @12 :Bool;
   }
 }
 

@@ -5,6 +5,7 @@
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/context.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
@@ -357,6 +358,8 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
         node_environment environment{*host, owner, partition};
         dispatcher handlers{environment, view};
         handlers.invoke(request, reply);
+        for (const auto& each : handlers.events())
+          host->node().ports.log->write(severity::event, each);
         if (handlers.hidden_records().has_sent())
           owner.unawaited_sends = request.getAcceptsLateReply() ? 0 : owner.unawaited_sends + 1;
       },

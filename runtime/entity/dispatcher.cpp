@@ -346,10 +346,12 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
   const auto answered = pending.getAnswer();
   const auto empty_type = capnp::typeId<message::Empty>();
   const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
-  // An answer handler that declares no reply type accepts any reply.
+  // An answer handler that declares no reply type accepts any reply. A version that had no reply
+  // yet yields the default values.
   const auto reply_bytes =
       answered.isReply() ? answered.getReply() : pending.getChildFlow().getReply();
-  const bool has_reply = reply_bytes.size() > 0 && reply_type != empty_type;
+  const bool has_reply =
+      reply_bytes.size() > 0 && reply_type != empty_type && pending.getReplyType() != empty_type;
   if (has_reply && reply_type != pending.getReplyType())
     throw rejected{
         fmt::format("{} expects the reply type {} for {}, but {} replied with another type",

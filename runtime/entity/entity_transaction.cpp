@@ -411,6 +411,7 @@ transaction_result entity_transaction::commit() {
   transaction_result result{.log_lines = std::move(log_lines_)};
   if (steps_ && steps_->due_number() != summary().getFlow().getDueNumber())
     result.due_number = steps_->due_number();
+  result.is_blocked = steps_ && steps_->has_changes() && steps_->is_blocked();
   const bool is_erased = !new_state_ && stored_state_ && run_.state.was_erased();
   result.state_bytes = stored_key_.size() + (new_state_ ? new_state_->size() : 0);
   result.only_deletes =
@@ -519,7 +520,8 @@ void entity_transaction::commit_summary() {
       std::ranges::none_of(tables_, &staged_table::has_changes))
     return;
   for (const auto each : summary().getTables()) open_table(each.getName());
-  tables_.remove_if([](const staged_table& each) { return each.size() == 0; });
+  tables_.remove_if(
+      [this](const staged_table& each) { return !run_.state.exists() || !each.has_had_rows(); });
   const auto open_count = requests().open_count();
   const bool is_erased = run_.state.was_erased() && !run_.state.exists();
   const bool has_flow = !is_erased && (steps_ ? !steps_->is_empty() : summary().hasFlow());

@@ -36,6 +36,7 @@ struct transaction_result {
   std::string request_id = {};
   std::optional<std::string> reply = {};
   std::uint64_t due_number = 0;  ///< Set if a function of the flow has become due.
+  bool is_blocked = false;       ///< True if the flow has changed, and now needs another version.
   std::size_t state_bytes = 0;
   bool only_deletes = false;  ///< True if the handler has deleted data, and added none.
 };

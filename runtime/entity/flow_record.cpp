@@ -23,18 +23,26 @@ message::Flow::Step::Reader current_step_of(message::Flow::Reader flow) {
   return {};
 }
 
+bool lacks_step(const detail::receiver_info& entity, std::string_view stored_name,
+                bool needs_undo) {
+  const auto* step = entity.find_step(stored_name);
+  return step == nullptr || (needs_undo && !step->undo);
+}
+
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
   if (!is_unfinished(flow)) return {};
   for (const auto each : flow.getSteps())
     if (!is_settled(each) && !each.getIsGivenUp() &&
-        entity.find_step(each.getName().cStr()) == nullptr)
+        lacks_step(entity, each.getName().cStr(),
+                   each.getHasUndo() && flow.getPhase() == message::Flow::Phase::UNDOING))
       return each.getName();
   return {};
 }
 
 std::string unknown_step_text(const std::string& step) {
   return "has started the step \"" + step +
-         "\", which this version of the program lacks; finish the upgrade, restore the step, or "
+         "\", which this version of the program lacks or cannot undo; finish the upgrade, restore "
+         "the step, or "
          "run `entities fail`";
 }
 

@@ -14,6 +14,8 @@ namespace understudy::entities {
 bool is_unfinished(message::Flow::Reader flow);
 /// Returns the step that an unfinished flow is running or undoing, or has dealt with last.
 message::Flow::Step::Reader current_step_of(message::Flow::Reader flow);
+/// Returns true if `entity` lacks the step `stored_name`, or with `needs_undo` its undo.
+bool lacks_step(const detail::receiver_info& entity, std::string_view stored_name, bool needs_undo);
 /// Returns the stored name of a step that `flow` may still have to undo and that `entity` lacks, or
 /// an empty string. This version of the program cannot continue such a flow.
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow);

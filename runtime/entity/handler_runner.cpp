@@ -31,6 +31,9 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   auto result = transaction.commit();
   state_bytes_ += result.state_bytes;
   on_commit_(result);
+  // A blocked flow chooses no function. Its continuation waits for the next version.
+  constexpr std::uint64_t no_function = 1;
+  if (result.is_blocked) send_continuation(entity, no_function);
   if (result.log_lines.empty()) return result;
   for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
   records_.put(section::log, log_token_.node, serialize<message::ChannelPosition>([&](auto token) {
@@ -146,10 +149,7 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
         if (flow.has_ended())
           transaction.requests().close(flow.outcome().request, std::string{reason});
       });
-  // A flow with an unknown step chooses no function. Its continuation waits for the next version.
-  constexpr std::uint64_t no_function = 1;
-  const bool is_blocked = !find_unknown_step(entity.type, summary_of(entity)->getFlow()).empty();
-  send_continuation(entity, is_blocked ? no_function : result.due_number);
+  send_continuation(entity, result.due_number);
 }
 
 // -- Cancellations

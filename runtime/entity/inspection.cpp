@@ -336,7 +336,7 @@ class operator_step {
     for (const auto& [part, noun] : work_sections) {
       if (!is_home && part != section::dead && part != section::message) continue;
       std::string after;
-      examined_ = results_ = 0;
+      examined_ = examined_bytes_ = results_ = 0;
       if (!search(part, owner, after, visit)) cut.emplace_back(noun);
     }
     reply_.setCutLists(kj::arrayPtr(cut.data(), cut.size()));

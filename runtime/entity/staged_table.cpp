@@ -114,7 +114,7 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
     (is_reverse ? keys.to : keys.from) = is_reverse ? position : position + '\0';
     has_gap = !is_reverse && has_gap_after(position);
   }
-  auto page = read(std::move(keys), limit);
+  auto page = read(std::move(keys), limit, page_bytes_max_);
   if (page.rows.empty())
     page.cursor = cursor.empty() && !is_reverse ? cursor_tag() : std::string{cursor};
   page.has_gap = has_gap;
@@ -131,17 +131,16 @@ bool staged_table::has_gap_after(const std::string& position) {
 
 detail::raw_page staged_table::read_between(std::string_view from, std::string_view to,
                                             std::size_t limit) {
-  return read({std::string{from}, std::string{to}}, limit);
+  return read({std::string{from}, std::string{to}}, limit, SIZE_MAX);
 }
 
-detail::raw_page staged_table::read(key_range keys, std::size_t limit) {
+detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size_t bytes_max) {
   if (limit == 0 || limit > page_rows_max)
     throw rejected{fmt::format("a range read of {} needs a limit of 1 to {} rows, but has {}",
                                name_, page_rows_max, limit)};
   detail::raw_page page;
   std::size_t bytes = 0;
-  const auto bytes_max =
-      std::min<std::size_t>(page_bytes_max_, records_.environment().limits().handler_bytes / 4);
+  bytes_max = std::min(bytes_max, records_.environment().limits().handler_bytes / 4);
   for (auto& key : first_keys(keys, limit + 1)) {
     page.has_more = page.rows.size() == limit || bytes >= bytes_max;
     if (page.has_more) break;
@@ -214,8 +213,9 @@ void staged_table::erase_existing(const std::string& key) {
 
 void staged_table::clear() {
   if (id() != 0) generations_.emplace_back();
+  // The lowest key still tells a reader who has seen only the empty table that rows have existed.
+  if (has_had_rows()) highest_erased_.assign(1, '\0');
   size_ = 0;
-  highest_erased_.clear();
 }
 
 std::uint64_t staged_table::pin_for_fan_out() {

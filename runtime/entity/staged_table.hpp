@@ -54,6 +54,7 @@ class staged_table final : public detail::table_access {
   void commit();
   /// Writes the table's entry in the entity's summary.
   void write_summary(message::EntitySummary::Table::Builder out) const;
+  bool has_had_rows() const { return size_ > 0 || !highest_erased_.empty(); }
 
  private:
   /// The rows under one id.
@@ -66,7 +67,7 @@ class staged_table final : public detail::table_access {
   };
 
   std::optional<capnp::AnyPointer::Reader> load(std::string_view key);
-  detail::raw_page read(key_range keys, std::size_t limit);
+  detail::raw_page read(key_range keys, std::size_t limit, std::size_t bytes_max);
   std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
   std::string cursor_tag() const;
   bool has_gap_after(const std::string& position);

@@ -42,7 +42,7 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
     steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getSent(),
                       each.getIsWaiting(), each.getIsLeaving(), each.getMayHaveActed(),
                       each.getDeadTimers(), each.getCancelledThrough(), each.getHasUndo(),
-                      each.getIsFinal(), each.getIsGivenUp()});
+                      each.getIsFinal(), each.getIsGivenUp(), each.getHasAbandonedChild()});
   for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
@@ -75,6 +75,7 @@ void step_runner::write(message::Flow::Builder out) const {
     listed.setHasUndo(each->has_undo);
     listed.setIsFinal(each->is_final);
     listed.setIsGivenUp(each->is_given_up);
+    listed.setHasAbandonedChild(each->has_abandoned_child);
     ++each;
   }
 }
@@ -96,7 +97,13 @@ const step_runner::started_step* step_runner::final_step() const {
 }
 
 bool step_runner::is_unknown(const started_step& step) const {
-  return !step.is_settled() && !step.is_given_up && entity_.find_step(step.name) == nullptr;
+  return !step.is_settled() && !step.is_given_up &&
+         lacks_step(entity_, step.name, step.has_undo && phase_ == phase::UNDOING);
+}
+
+bool step_runner::is_blocked() const {
+  return is_unfinished() &&
+         std::ranges::any_of(steps_, [this](const auto& each) { return is_unknown(each); });
 }
 
 flow_outcome step_runner::outcome() const {
@@ -220,7 +227,7 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
   // An undo may take back a child flow past its final step only if that child has simply succeeded.
   step.is_final |=
       child.getIsFinal() && (!step.has_undo || !is_done || step.state == status::FAILED);
-  step.has_undo |= answer.hasChildFlow() && !is_done && !child.getIsUndone();
+  step.has_abandoned_child |= answer.hasChildFlow() && !is_done && !child.getIsUndone();
   if (step.state != status::FAILED) return;
   is_interrupted_ &= is_done;
   if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, 0)) return;
@@ -347,9 +354,7 @@ void step_runner::advance() {
     work_.cancel_requests_of(step->number,
                              step->state == status::RUNNING ? step->cancelled_through : step->sent);
   }
-  if (due_ != function::NONE ||
-      std::ranges::any_of(steps_, [this](const auto& each) { return is_unknown(each); }))
-    return;
+  if (due_ != function::NONE || is_blocked()) return;
   if (phase_ == phase::UNDOING) choose_undo();
   if (phase_ == phase::RUNNING && (steps_.empty() || steps_.back().state == status::DONE))
     choose_step();
@@ -458,8 +463,10 @@ void step_runner::choose_undo() {
                  .has_undo = true};
         return;
       }
-      step->state = has_acted && (can_undo || step->has_undo || step->is_final) ? status::NOT_UNDONE
-                                                                                : status::UNDONE;
+      step->state =
+          has_acted && (can_undo || step->has_undo || step->is_final || step->has_abandoned_child)
+              ? status::NOT_UNDONE
+              : status::UNDONE;
     }
     is_before_final |= step->is_final && step->state == status::NOT_UNDONE;
   }

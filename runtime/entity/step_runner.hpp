@@ -93,6 +93,8 @@ class step_runner final : public detail::step_control {
 
   /// Returns the number of the function that is due, or 0.
   std::uint64_t due_number() const { return due_ == function::NONE ? 0 : due_number_; }
+  /// Returns true if this version of the program cannot continue the flow; see find_unknown_step().
+  bool is_blocked() const;
   /// Describes the flow that has ended in this transaction, or else the current flow.
   flow_outcome outcome() const;
   /// Returns true if a flow has ended in this transaction.
@@ -125,6 +127,7 @@ class step_runner final : public detail::step_control {
     bool has_undo = false;
     bool is_final = false;
     bool is_given_up = false;
+    bool has_abandoned_child = false;
 
     bool is_settled() const { return state == status::UNDONE || state == status::NOT_UNDONE; }
   };

@@ -361,6 +361,17 @@ TEST_F(Flow, WaitsAloneAndInOrderForAVersionWithItsStep) {
   EXPECT_EQ(story(), "run 0, run 1, done, later");
 }
 
+TEST_F(Flow, WaitsForAVersionWithItsUndo) {
+  start({{}, {.does = work::signal, .has_undo = false}});
+  shop_.settle();
+  for (const bool has_undo : {false, true}) {
+    scripts[0].steps[0].has_undo = has_undo;
+    shop_.release();
+    if (!has_undo) shop_.cancel_as_client();
+    EXPECT_EQ(story(), has_undo ? "run 0, run 1, undo 0, failed" : "run 0, run 1");
+  }
+}
+
 TEST_F(Flow, RepeatsAnEffectUnderItsIdAfterARestore) {
   start({{work::signal}, {}});
   const auto backup = shop_.records.records;

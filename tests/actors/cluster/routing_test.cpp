@@ -154,6 +154,7 @@ TEST_P(ReplicaDirectory, IsReportedAsDeletedIfTheManagerFailsAtThatMoment) {
   assigned.version = ++next.version;
   std::erase(assigned.replicas, context->id);
   run.cluster.node(node).call([&] {
+    (void)store_view(*context->ports.disk, next);
     context->views->publish(next);
     kill_now(context->registry->find(partition_manager_key()));
   });

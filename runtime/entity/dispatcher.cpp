@@ -234,7 +234,7 @@ std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   const bool has_log = !environment_.is_multi_writer();
   if (reason.empty() && has_log && !mutant(bug::message_overtakes_aside) &&
       outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))))
-    reason = "earlier messages to " + describe(pending.getReceiver()) + " are set aside";
+    reason = reason_of_aside(pending.getReceiver());
   if (reason.empty()) {
     handle(work, pending);
     return {};
@@ -245,6 +245,14 @@ std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   note_growth();
   set_aside(outbox_, pending);
   return {};
+}
+
+std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
+  for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", 1))
+    if (auto reason = reason_to_wait(0, *stored_message{outbox_.get(section::aside, oldest)});
+        !reason.empty())
+      return reason;
+  return "earlier messages to " + describe(entity) + " are set aside";
 }
 
 /// The job's cursor keeps RocksDB from reading the tombstones of the earlier messages again.

@@ -110,6 +110,8 @@ class dispatcher {
   void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
                        handler_runner::canceller by);
+  /// Returns why the messages that are set aside for `entity` still wait.
+  std::string reason_of_aside(message::EntityAddress::Reader entity);
   /// Handles the oldest message that is set aside for the entity `owner`. See fire() for the
   /// result.
   std::optional<std::string> resume_entity(std::string_view owner);

@@ -55,7 +55,7 @@ std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Rea
 
 /// One run of an effect's handler. The effect's thread owns this object until the run has ended.
 struct effect_runner::attempt {
-  enum class result_kind { retry, done, rejected, reply_lost, crashed };
+  enum class result_kind { retry, done, rejected, crashed };
 
   std::string record;  ///< The serialized StoredMessage.
   const detail::handler_info* handler = nullptr;
@@ -64,6 +64,7 @@ struct effect_runner::attempt {
   std::shared_ptr<http_transport> http = {};
   std::int64_t now_ms = 0;
   std::chrono::duration<double, std::milli> requested_delay = {};
+  bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -78,8 +79,9 @@ struct effect_runner::attempt {
     call.http = http;
     const work_scope scope{host.crashes(), work, handler->label};
     handler->run(call);
+    may_have_acted = true;
     if (size_in_bytes(reply) > host.message_bytes_max())
-      return conclude(result_kind::reply_lost,
+      return conclude(result_kind::rejected,
                       "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
     conclude(result_kind::done, to_bytes(reply));
   } catch (const rejected& e) {
@@ -94,6 +96,7 @@ struct effect_runner::attempt {
   }
 
   void conclude(result_kind kind, std::string text) {
+    may_have_acted |= kind != result_kind::rejected;
     result = kind;
     content = std::move(text);
   }
@@ -266,7 +269,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
       [&](auto request) {
         auto result = request.initFinishEffect();
         result.setKey(data_of(id.second));
-        result.setMayHaveActed(ended->result == attempt::result_kind::reply_lost);
+        result.setMayHaveActed(ended->may_have_acted);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
         if (ended->result != attempt::result_kind::done)
           return result.setFailure(ended->content.substr(0, 4096));

@@ -199,7 +199,7 @@ class model_run {
 
 TEST(FlowModel, KeepsTheFourPromises) {
   std::map<std::string, int> endings;
-  for (unsigned seed = 0; seed < (us::test::is_soak() ? 100'000u : 2000u); ++seed) {
+  for (unsigned seed = 0; seed < us::test::soak_seeds(20'000); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     model_run run{seed};
     ASSERT_FALSE(HasFailure()) << run.story();

@@ -180,6 +180,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
   }
 
   void describe_dead_letter(message::StoredMessage::Reader letter) {
+    if (letter.getStep() == entities::no_function)
+      return;  // finished() has shown the abandoned flow.
     if (letter.getPurpose() != message::StoredMessage::Purpose::WORK) {
       dead_letter_ = "the entity would get a dead letter: " + std::string{letter.getFailure()};
       return;

@@ -7,6 +7,25 @@
 
 namespace understudy::entities {
 
+namespace {
+
+/// Returns a text for the operator if the function `due_number` ends `flow` as abandoned although
+/// nobody has asked for that. Otherwise returns an empty string.
+std::string describe_abandonment(message::Flow::Reader flow, std::uint64_t due_number) {
+  if (flow.getDueNumber() != due_number || flow.getDue() != message::Flow::Function::FINISHED ||
+      flow.getIsCancelled())
+    return {};
+  for (const auto step : flow.getSteps())
+    if (step.getIsFinal() && step.getStatus() == message::Flow::Step::Status::NOT_UNDONE)
+      return fmt::format(
+          "the flow is abandoned, because its final step may have acted; settle its steps by hand, "
+          "and discard this letter; the failure was: {}",
+          flow.getReason().cStr());
+  return {};
+}
+
+}  // namespace
+
 bool is_deliberate(const rejection& cause) {
   return cause.reason == message::Reason::FAILED || cause.reason == message::Reason::FORBIDDEN;
 }
@@ -32,7 +51,6 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   state_bytes_ += result.state_bytes;
   on_commit_(result);
   // A blocked flow chooses no function. Its continuation waits for the next version.
-  constexpr std::uint64_t no_function = 1;
   if (result.is_blocked) send_continuation(entity, no_function);
   if (result.log_lines.empty()) return result;
   for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
@@ -77,12 +95,14 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
   if (series.count >= functions_max)
     throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
-  return transact(entity, {.call = series.call},
-                  [&](auto& transaction, auto& run) {
-                    if (transaction.flow().due_number() == series.due_number)
-                      transaction.flow().run_due(run);
-                  })
-      .due_number;
+  const auto abandonment = describe_abandonment(summary_of(entity)->getFlow(), series.due_number);
+  const auto result = transact(entity, {.call = series.call}, [&](auto& transaction, auto& run) {
+    if (transaction.flow().due_number() == series.due_number) transaction.flow().run_due(run);
+  });
+  if (!abandonment.empty())
+    add_dead_continuation(entity, key_hash(sortable_hex(series.due_number)), no_function,
+                          abandonment);
+  return result.due_number;
 } catch (...) {
   const auto cause = explain_exception(flow_function_label);
   if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
@@ -95,13 +115,8 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   if (is_replay) throw inner_rejection{cause};
   const auto step =
       shown_step_name(entity.type, current_step_of(summary_of(entity)->getFlow()).getName().cStr());
-  const auto letter = serialize<message::StoredMessage>([&](auto out) {
-    out.setNumber(1);
-    out.setCreatedMillis(records_.records().now_ms());
-    write_continuation(entity, series.due_number, out);
-  });
-  add_dead_letter(
-      series.due_number, *stored_message{letter},
+  add_dead_continuation(
+      entity, series.due_number, series.due_number,
       fmt::format("{} has thrown, and the flow waits: {}",
                   due == message::Flow::Function::FINISHED
                       ? "finished()"
@@ -117,6 +132,16 @@ void handler_runner::write_continuation(const entity_run& entity, std::uint64_t 
   set_address(out.initSender(), {environment_.service_name(), entity.type.name}, entity.key);
   out.setReceiver(out.getSender());
   out.setStep(due_number);
+}
+
+void handler_runner::add_dead_continuation(const entity_run& entity, work_id work,
+                                           std::uint64_t due_number, std::string_view reason) {
+  const auto letter = serialize<message::StoredMessage>([&](auto out) {
+    out.setNumber(1);
+    out.setCreatedMillis(records_.records().now_ms());
+    write_continuation(entity, due_number, out);
+  });
+  add_dead_letter(work, *stored_message{letter}, reason);
 }
 
 void handler_runner::send_continuation(const entity_run& entity, std::uint64_t due_number,

@@ -73,6 +73,8 @@ class handler_runner {
   /// Returns the number of the function that is due afterwards, or 0.
   std::uint64_t run_function(const entity_run& entity, const function_series& series,
                              bool is_replay);
+  void add_dead_continuation(const entity_run& entity, work_id work, std::uint64_t due_number,
+                             std::string_view reason);
   void send_continuation(const entity_run& entity, std::uint64_t due_number,
                          std::uint32_t count = 0);
   void write_continuation(const entity_run& entity, std::uint64_t due_number,
@@ -91,6 +93,8 @@ class handler_runner {
 /// matter of versions.
 bool is_deliberate(const rejection& cause);
 
+/// The due number of a continuation that runs no function.
+inline constexpr std::uint64_t no_function = 1;
 /// The name of a step's function, an undo and finished() in log messages.
 inline constexpr const char* flow_function_label = "a function of a flow";
 

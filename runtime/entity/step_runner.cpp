@@ -302,8 +302,9 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
   const auto require_abandon = [&](const started_step& step, const char* obstacle) {
     if (!abandons)
       throw rejected{fmt::format(
-          "the step \"{}\" of this {} {}; --abandon ends the flow without undoing that step",
-          shown_step_name(entity_, step.name), entity_.name, obstacle)};
+          "the step \"{}\" of this {} {}; --abandon ends the flow without undoing that step{}",
+          shown_step_name(entity_, step.name), entity_.name, obstacle,
+          step.is_final ? " or any earlier one" : "")};
   };
   if (due_ == function::FINISHED)
     throw rejected{"this " + entity_.name +

@@ -330,6 +330,15 @@ TEST_F(Flow, IsAbandonedIfAnOperatorGivesUpItsFinalStep) {
   EXPECT_EQ(story(), "run 0, run 1, left 0, left 1, abandoned");
 }
 
+TEST_F(Flow, TellsTheOperatorIfItsFinalStepEndsInDoubt) {
+  start({{work::local}, ship});
+  shop_.run_effect(attempt::lost);
+  shop_.run_effect(attempt::rejected);
+  EXPECT_EQ(story(), "run 0, run 1, left 0, left 1, abandoned");
+  shop_.resolve_dead_letter(/*discards=*/false);
+  EXPECT_EQ(shop_.names(section::dead).size(), 1u);
+}
+
 TEST_F(Flow, WaitsForEveryMessageOfAFanOut) {
   start({{work::fan_out}});
   shop_.settle();

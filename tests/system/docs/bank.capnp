@@ -32,6 +32,9 @@ struct Customer {         # The state with lists in examples.cpp.
 }
 
 # The examples of docs/write/flows.md and docs/write/tables.md.
+struct Delivery { isConfirmed @0 :Bool; }
+struct Confirm {}
+struct Overdue {}
 struct Cart {}
 struct Put { sku @0 :Text; }
 struct Added { isAvailable @0 :Bool; }

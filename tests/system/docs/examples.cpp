@@ -3,6 +3,7 @@
 #include <understudy/app.hpp>
 #include <understudy/client.hpp>
 #include <understudy/embedded.hpp>
+#include <understudy/steps.hpp>
 
 #include "apps/counter/counter.hpp"
 
@@ -44,6 +45,32 @@ struct waiting_list : us::entity<Cart> {
 
   void on(Reserve::Reader, us::responder<Added> sender) { rows<Reserve>().edit(sender.id()); }
   void on(us::cancelled<Reserve> request) { rows<Reserve>().erase(request.id()); }
+};
+
+struct delivery : us::steps<delivery, Delivery> {
+  using requests = us::list<Put, Confirm>;
+  using messages = us::list<us::answer<Put>, Overdue>;
+  static auto plan() {
+    return std::array{step{"fill", &delivery::fill}, step{"confirm", &delivery::confirm}};
+  }
+  void on(Put::Reader) { start_steps(); }
+
+  void fill() {
+    send<Put>(us::ref<cart>{key()}).setSku("tea");
+    timer<Overdue>(10min);
+  }
+  void on(us::answer<Put> put) {
+    if (put.done()) next();
+  }
+  void on(Overdue::Reader) { fail("too late"); }
+
+  void confirm() {
+    if (!read().getIsConfirmed()) timer<Overdue>(24h);
+  }
+  void on(Confirm::Reader) {
+    edit().setIsConfirmed(true);
+    if (current_step() == "confirm") next();
+  }
 };
 
 struct model : us::effect {

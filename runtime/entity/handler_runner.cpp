@@ -156,6 +156,8 @@ void handler_runner::send_continuation(const entity_run& entity, std::uint64_t d
 
 void handler_runner::continue_flow(const entity_run& entity,
                                    message::StoredMessage::Reader continuation, bool is_replay) {
+  if (is_replay && continuation.getStep() == no_function)
+    throw rejected{"this dead letter only reports an abandoned flow; discard it"};
   function_series series{
       continuation.getStep(), written_bytes(), {}, continuation.getAttempts() + 1};
   series.due_number = run_function(entity, series, is_replay);

@@ -43,21 +43,25 @@ TEST(CutLinks, MoveASingletonToANodeThatAllNodesReach) {
 }
 
 TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDisk) {
-  auto options = options_for(raft_pattern, 4, 1);
-  options.configure = [](auto& config) { config.moves.bytes_per_second = 64u << 10; };
-  operated_cluster run{options};
-  run.fill(200);
-  run.operations.set_membership("a", node_membership::draining);
-  run.world.run_for(2s);
-  run.node("a").restart_empty();
-  run.world.network().start_burst(fault_kind::hold_large, 8192, 10s);  // Delays the catch-up.
-  run.world.run_for(3s);
-  EXPECT_NE(run.console.unready_reason("a"), "");
-  EXPECT_THAT(run.console.status(), StartsWith("degraded: courier is not up to date on a"));
-  ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
-  run.node("b").restart_empty();
-  ASSERT_EQ(run.settle(), "");
-  EXPECT_EQ(run.increment("c", 2), counters);
+  // The lower size also holds back the cluster view.
+  for (const auto held_bytes : {4096, 16'000}) {
+    auto options = options_for(raft_pattern, 4, 1);
+    options.configure = [](auto& config) { config.moves.bytes_per_second = 64u << 10; };
+    operated_cluster run{options};
+    run.fill(200);
+    run.operations.set_membership("a", node_membership::draining);
+    run.world.run_for(2s);
+    run.node("a").restart_empty();
+    run.world.network().start_burst(fault_kind::hold_large, held_bytes,
+                                    10s);  // Delays the catch-up.
+    run.world.run_for(3s);
+    EXPECT_NE(run.console.unready_reason("a"), "");
+    EXPECT_THAT(run.console.status(), StartsWith("degraded: courier is not up to date on a"));
+    ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+    run.node("b").restart_empty();
+    ASSERT_EQ(run.settle(), "");
+    EXPECT_EQ(run.increment("c", 2), counters);
+  }
 }
 
 /// One run of a sweep: a random cluster in which replicas move, and its operator.

@@ -14,7 +14,8 @@
 namespace order_shop {
 
 namespace us = understudy;
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""h, std::chrono_literals::operator""min,
+    std::chrono_literals::operator""s;
 
 /// The stock of one product. The key is the product's SKU.
 struct product : us::entity<Product> {

@@ -1,6 +1,5 @@
 #include "runtime/cluster/stored_names.hpp"
 
-#include <understudy/ref.hpp>
 #include <understudy/service.hpp>
 
 #include "runtime/crdt/merge_plan.hpp"
@@ -11,6 +10,8 @@
 
 #include <algorithm>
 #include <set>
+
+#include "messages/empty.capnp.h"
 
 namespace understudy {
 
@@ -73,7 +74,8 @@ std::set<std::uint64_t> types_with_read_replies(const std::vector<service>& serv
   for (const auto& each : services)
     for (const auto& receiver : each.receivers())
       for (const auto& handler : receiver.handlers)
-        if (handler.is_answer && handler.reply.getProto().getId() != capnp::typeId<no_reply>())
+        if (handler.is_answer &&
+            handler.reply.getProto().getId() != capnp::typeId<message::Empty>())
           types.insert(handler.type());
   return types;
 }

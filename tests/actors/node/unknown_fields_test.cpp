@@ -211,7 +211,7 @@ TEST(Upgrade, MessagesTimersAndEffectsWithNewFieldsWaitForTheUpgrade) {
   transfers_fail = true;
   run.order_trial(key_in[0], key_in[1]);
   run.cluster.advance(200ms);
-  EXPECT_THAT(run.blocked_at("c"), HasSubstr("sets a field of OldOptions"));
+  EXPECT_THAT(run.blocked_at("a"), HasSubstr("sets a field of OldOptions"));
   run.order_trial(key_in[0], "");
   run.order_trial(key_in[0], "", /*to_effect=*/true);
   run.lead("a", 0);

@@ -9,6 +9,8 @@
 namespace order_shop {
 namespace {
 
+using namespace std::chrono_literals;
+
 auto tea(std::uint32_t total) {
   return [total](Place::Builder place) {
     place.setSku("tea");

@@ -30,6 +30,7 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
+  bool has_removed_node = false;
   /// True after a forced recovery, or the rollback of a disk image that no peer may have noticed.
   bool has_lost_commits = false;
   /// True if such a rollback has given an epoch two leaders, after which nothing is promised.

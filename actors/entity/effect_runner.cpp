@@ -206,8 +206,13 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   }
   // The job that abandons the effect is due, but may be late.
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms) return release(id, 1s);
-  if (pending->getRetryAtMillis() > now_ms)
-    return release(id, (pending->getRetryAtMillis() - now_ms) * 1ms);
+  // A new leader waits for the rest of the delay, but only once, since a clock may have gone back.
+  if (const auto rest_ms =
+          pending->getRetryAtMillis() - std::max(now_ms, pending->getFailedMillis());
+      rest_ms > 0 && failures_[id] < pending->getAttempts()) {
+    failures_[id] = pending->getAttempts();
+    return release(id, rest_ms * 1ms);
+  }
   started->now_ms = now_ms;
   auto& active = active_.at(id);
   active.sender = describe(pending->getSender());
@@ -258,6 +263,7 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
       [this, id, ended, delay, is_last](const outbox_reply* reply) {
         if (reply == nullptr && is_last && is_pending(id))
           return relay_.after(effect_backoff_min, [this, id, ended] { retry(id, ended); });
+        failures_.erase(id);
         if (reply == nullptr) failures_[id] = ended->number;
         release(id, delay);
       });

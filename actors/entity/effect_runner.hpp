@@ -83,7 +83,8 @@ class effect_runner {
   std::map<effect_id, active_effect> active_;
   bool is_report_scheduled_ = false;
   std::map<std::string, unsigned, std::less<>> active_counts_;  ///< By `SERVICE/EFFECT`.
-  /// The failed attempts whose commit has failed, as on a full disk.
+  /// The failed attempts whose commit has failed, as on a full disk, or whose stored delay this
+  /// node is observing.
   std::map<effect_id, std::uint32_t> failures_;
 };
 

@@ -380,7 +380,9 @@ void cluster_operator::follow_advice() {
   if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
+  // The advice to add a node holds only "if too few nodes remain".
   if (status.find("a recovery has not finished") == status.npos &&
+      cluster_.members().size() <= machines_max &&
       (status.starts_with("unavailable") || lacks_successor(*cluster_.view())) &&
       status.find("add one with run --join") != status.npos)
     return add_node(false);

@@ -36,6 +36,13 @@ TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
   }
 }
 
+TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
+  auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
+  plan.work = {"effects"};
+  plan.faults = {{1s, 1s, fault_kind::clock_jump, {"a"}, -3'600'000}};
+  expect_no_finding(plan);
+}
+
 TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {
   auto plan = plan_for(
       "abc",

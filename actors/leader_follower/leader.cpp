@@ -141,13 +141,19 @@ void discount_local_pause(leader_actor* self, duration pause) {
   s.transfer.discount_local_pause(pause);
 }
 
-void schedule_heartbeat(leader_actor* self) {
+/// Suppose that slow handlers occupy all nodes, and that b and c finish before the leader a. They
+/// then neither report that they are busy, nor have a heartbeat to answer. If they were busy during
+/// a's pause, a therefore gives them until `grace_end` to respond.
+void schedule_heartbeat(leader_actor* self, time_point grace_end = {}) {
   const duration interval = self->node().timing.leader_heartbeat;
-  self->after(interval, [self, due = self->now() + interval] {
+  self->after(interval, [self, grace_end, due = self->now() + interval]() mutable {
     if (self->is_ending()) return;
-    discount_local_pause(self, self->now() - due);
+    const auto pause = self->now() - due;
+    discount_local_pause(self, pause);
     const duration quorum_timeout = 2 * self->node().timing.election_timeout_min;
-    if (!replicator::has_quorum_contact(self, quorum_timeout)) {
+    if (replicator::has_quorum_contact(self, quorum_timeout + pause))
+      grace_end = std::max(grace_end, self->now() + std::min(pause, quorum_timeout));
+    if (self->now() >= grace_end && !replicator::has_quorum_contact(self, quorum_timeout)) {
       coverage_mark(coverage_point::quorum_lost);
       return self->transition_to(role::follower, "no contact with a majority for " +
                                                      std::to_string(quorum_timeout / 1ms) + " ms");
@@ -170,7 +176,7 @@ void schedule_heartbeat(leader_actor* self) {
     if (s.quiescence.try_quiesce()) return;
     replicator::broadcast_heartbeat(self, true);
     replicator::send_missing_entries(self);
-    schedule_heartbeat(self);
+    schedule_heartbeat(self, grace_end);
   });
 }
 

@@ -68,6 +68,20 @@ TEST_F(LoopStall, StalledFollowersCauseNoElection) {
   cluster->finish();
 }
 
+TEST_F(LoopStall, FollowersThatResumeDuringTheLeadersStallCauseNoElection) {
+  start();
+  for (const auto i : {0u, 1u}) cluster->sim().node(follower(i)).stall();
+  cluster->sim().run_for(1s);
+  cluster->sim().node(leader).stall();
+  cluster->sim().run_for(1s);
+  for (const auto i : {0u, 1u}) cluster->sim().node(follower(i)).resume();
+  cluster->sim().run_for(1s);
+  cluster->sim().node(leader).resume();
+  cluster->sim().run_for(1s);
+  EXPECT_EQ(cluster->leader_epoch(), epoch);
+  cluster->finish();
+}
+
 TEST_F(LoopStall, RandomStallsCauseNoElection) {
   cluster_options how;
   how.plan = fault_plan{{}, 20s, generator_options{.level = intensity::brutal, .length = 20s}};

@@ -43,6 +43,11 @@ TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   expect_no_finding(plan);
 }
 
+TEST(Findings, AWriteThatWaitsWhileItsReplicaInstallsASnapshotHasAnOutcome) {
+  choices draw{900'701};
+  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
+}
+
 TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {
   auto plan = plan_for(
       "abc",

@@ -113,10 +113,19 @@ status store::recover(const ports& node_ports, const group& replica_group) {
 /// without revealing the individual requests.
 void store::reset_after_merge() {
   clock_.observe(records_.latest_timestamp());
-  requests_.mark_evicted_until(records_.latest_timestamp());
+  if (may_have_merged_own_entries()) requests_.mark_evicted_until(records_.latest_timestamp());
   baseline_index_ = log_->last_index();
   baseline_vector_ = records_.applied();
   changed_at_.fill(baseline_index_);
+}
+
+/// The entries of other nodes cannot belong to a request that a client has sent to this replica.
+bool store::may_have_merged_own_entries() const {
+  if (!merge_) return true;
+  auto explained = merge_->applied;
+  for (const auto origin : foreign_origins_)
+    explained.advance_to({origin, records_.applied()[origin]});
+  return !explained.covers(records_.applied());
 }
 
 void store::attach(caf::actor owner, entry_log::callbacks handlers, change_feed* feed) {
@@ -280,7 +289,10 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
     requests_.record_entry(remote.id, *metadata);
   // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
   // the entry's request cannot be recognized.
-  if (remote.node == node_) requests_.mark_evicted_until(remote.timestamp);
+  if (remote.node == node_)
+    requests_.mark_evicted_until(remote.timestamp);
+  else
+    foreign_origins_.insert(remote.id.origin);
 }
 
 std::uint32_t store::write_chunk(log_record_type type, std::uint32_t slot, std::string& out) {

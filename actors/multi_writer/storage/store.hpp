@@ -113,6 +113,7 @@ class store {
       : node_(std::move(node)), limits_(sizes), random_(node_ports.random) {}
   status recover(const ports& node_ports, const group& replica_group);
   void reset_after_merge();
+  bool may_have_merged_own_entries() const;
   void start_entry(std::int64_t now_ms);
   void write_entry();
   void on_remote_entry(const crdt::entry& remote, log_index index);
@@ -127,6 +128,7 @@ class store {
   crdt::record_store records_;
   crdt::hybrid_clock clock_;
   executed_requests requests_;
+  std::set<crdt::origin_id> foreign_origins_;  ///< Seen in this run, one for each run of a peer.
   std::optional<entry_log> log_;
   std::unique_ptr<loss_journal> losses_;
   std::set<std::string> unresolved_keys_;

@@ -402,7 +402,9 @@ void cluster_operator::follow_advice() {
   }
   if (!cluster_.may_need_recovery() || status.find("command recover") == status.npos) return;
   cluster_.damage.has_lost_commits = true;
-  cluster_.note("operator: recover: " + cluster_.console().start_recovery({}));
+  auto lost = cluster_.members();
+  std::erase_if(lost, [this](const auto& name) { return !cluster_.machines.at(name).is_lost; });
+  cluster_.note("operator: recover: " + cluster_.console().start_recovery(lost));
 }
 
 std::string cluster_operator::finish() {

@@ -242,8 +242,11 @@ class partition_assessor {
       if (!replica.is_member && !row.is_moving() && row.retiring.empty()) continue;
       const auto id = node_id_of(nodes_[i].name);
       const auto version = nodes_[i].status ? nodes_[i].status->getViewVersion() : 0;
-      // A node without a view has lost its disk, which no move excuses.
-      if (nodes_[i].status && version == 0) continue;
+      // A replica whose node has only its provisional view has lost its disk, which no move
+      // excuses.
+      if (version > 0 && version >> 48 == 0 && layout_.view->generation() > 0 &&
+          std::ranges::count(row.joining, id) == 0)
+        continue;
       const bool is_settled = is_settled_replica(row, id);
       const bool is_ahead =
           version > layout_.view->version && (!is_settled || !is_working_role(replica.role));

@@ -159,52 +159,65 @@ TEST(Messages, OfAnIdleClusterNeedNoTimer) {
   EXPECT_LT(round_trips, 5 * calls);
 }
 
+/// Two messages stay below a quarter of this limit, above which the relay does not use its index.
+constexpr std::size_t small_outbox_bytes = 6000;
+
 /// A version of the program whose sink has no handler for notes.
 us::app courier_without_notes() {
   auto older = courier_app();
   for (auto& receiver : us::detail::service_access::receivers(older.services[0]))
     std::erase_if(receiver.handlers,
                   [](const auto& each) { return each.type() == capnp::typeId<Note>(); });
-  older.services[0].outbox_limit(2000);
+  older.services[0].outbox_limit(small_outbox_bytes);
   return older;
 }
 
+/// Fills the room for messages that are set aside with notes, and sends one more note, which waits
+/// in the channel. Returns the number of notes.
+unsigned block_channel(courier_cluster& cluster) {
+  const auto host = cluster.node(cluster.leader()).context()->entity_host;
+  unsigned count = 0;
+  for (bool is_full = false; !is_full && count < 100; ++count) {
+    is_full = host->find_service("courier")->index.aside_bytes(0) >= small_outbox_bytes;
+    EXPECT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());
+    cluster.advance(500ms);
+  }
+  return count;
+}
+
 TEST(Messages, DoNotOvertakeThoseOfThePreviousLeader) {
-  courier_cluster cluster{
-      {}, [] {
-        auto older = courier_without_notes();
-        older.services[0].outbox_limit(1 << 20);  // The relay fetches a backlog near the limit.
-        return older;
-      }};
-  ASSERT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());
+  courier_cluster cluster{{}, courier_without_notes};
+  const auto notes = block_channel(cluster);
   cluster.node(cluster.leader()).crash();
   cluster.advance(5s);
-  ASSERT_TRUE(cluster.emit("from", "to").done());
+  ASSERT_TRUE(cluster.emit("other", "behind").done());
   cluster.advance(5s);
-  EXPECT_EQ(cluster.state<sink>("to").getCount(), 0u);
-  EXPECT_EQ(outbox_at(cluster, cluster.leader()).messages, 2u);
+  EXPECT_EQ(cluster.state<sink>("behind").getCount(), 0u);
+  EXPECT_EQ(outbox_at(cluster, cluster.leader()).messages, notes + 1);
 }
 
 TEST(Messages, OfAnUnknownTypeWaitInABoundedOutboxUntilTheUpgrade) {
   bool is_upgraded = false;
   courier_cluster cluster{{},
                           [&] { return is_upgraded ? courier_app() : courier_without_notes(); }};
-  ASSERT_TRUE(cluster.emit("from", "to", Behavior::ACCEPT, /*as_note=*/true).done());
-  unsigned accepted = 1;
-  while (accepted < 50 && cluster.emit("from", "to").done()) ++accepted;
+  auto accepted = block_channel(cluster);
+  ASSERT_TRUE(cluster.emit("other", "behind").done());
+  while (accepted < 100 && cluster.emit("from", "to").done()) ++accepted;
   EXPECT_THAT(cluster.emit("from", "to").error_message(),
               HasSubstr("the outbox of courier is full"));
   EXPECT_TRUE(cluster.arm("from", 10).done());
   cluster.advance(2s);
   const auto blocked = outbox_at(cluster, cluster.leader());
-  EXPECT_EQ(blocked.messages, accepted);
+  EXPECT_EQ(blocked.messages, accepted + 1);
   EXPECT_GE(blocked.age_ms(cluster.node(cluster.leader()).context()->cluster_time_ms()), 2000u);
   EXPECT_THAT(blocked.blocked, HasSubstr("sink[to] has no handler for the message type"));
   EXPECT_EQ(cluster.state<sink>("to").getCount(), 0u);
+  EXPECT_EQ(cluster.state<sink>("behind").getCount(), 0u);
 
   is_upgraded = true;
   for (const auto& name : cluster.nodes()) cluster.node(name).restart();
   cluster.run_liveness_phase();
+  EXPECT_EQ(cluster.state<sink>("behind").getCount(), 1u);
   EXPECT_EQ(cluster.state<sink>("to").getCount(), accepted);
   EXPECT_EQ(cluster.state<sink>("to").getMisordered(), 0u);
 }

@@ -67,6 +67,7 @@ struct StoredMessage {
     cancellation @1;         # Cancels the open request with `ticket`.
     continuation @2;         # Runs the function that is due, if Flow.dueNumber is still `step`.
     endOfFanOut @3;          # An answer: all messages of a step's fan-out have left.
+    abandonment @4;          # Applies `entities fail --abandon` to the flow that runs for `ticket`.
   }
 
   struct ChildFlow {
@@ -94,6 +95,7 @@ struct Job {
     closeRequests @6;        # Cancels the requests that an entity holds open, for an operator.
     resumeEntity @7;         # Handles the messages that were set aside for an entity.
     cancelEffects @8;        # Like cancelSends, for the step's effects.
+    abandonSends @9;         # Like cancelSends, but sends abandonments.
   }
   kind @0 :Kind;
   table @1 :UInt64;          # The id of the table.

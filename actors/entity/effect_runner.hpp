@@ -11,6 +11,10 @@
 /// which abandons the effect at its limit. A deadline, a cancellation or a park rule erases the
 /// record, after which the runner asks a running attempt to stop, and its result counts no more.
 ///
+/// If the sender awaits an answer, the fetch also commits a count of the started attempts before
+/// the handler runs. A rejection after an attempt that a crash has interrupted is therefore
+/// answered as abandoned. See dispatcher::start_attempt().
+///
 /// A handover does not repeat running effects. Suppose that a runs an effect and transfers its
 /// leadership to b. The attempt continues on a, which commits the result through b. Meanwhile a
 /// sends RunningEffects with every heartbeat, and each report makes b postpone the effect for one

@@ -236,7 +236,9 @@ void add_entities_command(command_parser& parser, entities_options& options) {
       ->required();
   fail->add_flag("--abandon", options.abandon,
                  "Give up a final step, or the undo that the flow waits for");
-  fail->footer("The undos run in the background. Each use of --abandon gives up one more step.");
+  fail->footer(
+      "The undos run in the background. Each use of --abandon gives up one more step, also in each "
+      "child flow. `dead-letters` lists the abandoned flows.");
 
   auto* send =
       parser.add_action(command, "send", "Send a message to one, some or all entities of a type");

@@ -6,6 +6,30 @@
 
 namespace understudy::entities {
 
+namespace {
+
+/// Sends a message after the request of `note`. Returns false if the note is not for a request, or
+/// if this node lacks the receiver's service.
+bool follow_request(outbox& records, message::StoredMessage::Reader note,
+                    const outbox::message_filler& fill) {
+  if (note.hasEffectId() || note.getPurpose() != message::StoredMessage::Purpose::WORK)
+    return false;
+  const auto to = note.getReceiver();
+  const auto partition = records.environment().partition_of(
+      {to.getService().cStr(), to.getName().cStr()}, text_of(to.getKey()));
+  if (!partition) return false;  // The request ends by its reply, or by a later cancellation.
+  records.send(to.getService().cStr(), *partition, [&](message::StoredMessage::Builder sent) {
+    sent.setSender(note.getSender());
+    sent.setReceiver(to);
+    sent.setType(note.getType());
+    sent.setTicket(note.getTicket());
+    fill(sent);
+  });
+  return true;
+}
+
+}  // namespace
+
 std::string owner_at(message::EntityAddress::Reader address) {
   return owner_name(address.getName().cStr(), text_of(address.getKey()));
 }
@@ -43,22 +67,19 @@ void send_cancellation(outbox& records, const std::string& name, bool repeats) {
   using purpose = message::StoredMessage::Purpose;
   const std::string bytes{*records.get(section::awaited, name)};
   const stored_message note{bytes};
-  if ((note->getIsCancelled() && !repeats) || note->hasEffectId() ||
-      note->getPurpose() != purpose::WORK)
+  if (note->getIsCancelled() && !repeats) return;
+  if (!follow_request(records, *note, [](auto sent) { sent.setPurpose(purpose::CANCELLATION); }))
     return;
-  const auto to = note->getReceiver();
-  const auto partition = records.environment().partition_of(
-      {to.getService().cStr(), to.getName().cStr()}, text_of(to.getKey()));
-  if (!partition) return;  // The request ends by its reply, or by a later cancellation.
-  records.send(to.getService().cStr(), *partition, [&](message::StoredMessage::Builder sent) {
-    sent.setPurpose(purpose::CANCELLATION);
-    sent.setSender(note->getSender());
-    sent.setReceiver(to);
-    sent.setType(note->getType());
-    sent.setTicket(note->getTicket());
-  });
   records.put(section::awaited, name,
               edited_copy(*note, [](auto changed) { changed.setIsCancelled(true); }));
+}
+
+void send_abandonment(outbox& records, const std::string& name, capnp::Text::Reader reason) {
+  const std::string bytes{*records.get(section::awaited, name)};
+  follow_request(records, *stored_message{bytes}, [&](auto sent) {
+    sent.setPurpose(message::StoredMessage::Purpose::ABANDONMENT);
+    sent.setFailure(reason);
+  });
 }
 
 }  // namespace understudy::entities

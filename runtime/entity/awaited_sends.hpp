@@ -24,5 +24,8 @@ void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is
 /// Sends the cancellation for the note `name`, and only with `repeats` a second one. Does nothing
 /// for an effect or a fan-out, which end at their sender.
 void send_cancellation(outbox& records, const std::string& name, bool repeats = false);
+/// Passes `entities fail --abandon` on to the child flow that the note `name` may await. Any other
+/// receiver ignores the message.
+void send_abandonment(outbox& records, const std::string& name, capnp::Text::Reader reason);
 
 }  // namespace understudy::entities

@@ -33,6 +33,17 @@ bool is_for_program(StoredMessage::Reader pending) {
   return pending.getPurpose() == StoredMessage::Purpose::WORK;
 }
 
+bool is_abandonment(StoredMessage::Reader pending) {
+  return pending.getPurpose() == StoredMessage::Purpose::ABANDONMENT;
+}
+
+/// Returns the message::OpenRequest to which a cancellation or an abandonment refers, if it is
+/// open.
+record_bytes find_by_ticket(const outbox& records, StoredMessage::Reader pending) {
+  return records.get(section::ticket,
+                     owner_at(pending.getReceiver()) + sortable_hex(pending.getTicket()));
+}
+
 /// Returns true for the answer of a compensation that has not succeeded.
 bool is_failed_undo(StoredMessage::Reader pending) {
   return is_for_program(pending) && pending.getIsUndo() && pending.getAnswer().isRejection();
@@ -197,9 +208,7 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
   if (work != 0 && find_park_rule(pending)) return {};
   const auto [entity, handler] = find_target(pending);
   const bool is_cancellation = pending.getPurpose() == StoredMessage::Purpose::CANCELLATION;
-  if (is_cancellation &&
-      !outbox_.get(section::ticket, owner_at(receiver) + sortable_hex(pending.getTicket())))
-    return {};
+  if (is_abandonment(pending) || (is_cancellation && !find_by_ticket(outbox_, pending))) return {};
   bool needs_handler = is_for_program(pending);
   if (entity != nullptr &&
       (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler)) {
@@ -232,7 +241,9 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
 std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   auto reason = reason_to_wait(work, pending);
   const bool has_log = !environment_.is_multi_writer();
-  if (reason.empty() && has_log && !mutant(bug::message_overtakes_aside) &&
+  // Like the operator's command, an abandonment needs no upgrade. It waits only for its request.
+  const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
+  if (reason.empty() && has_log && !may_overtake && !mutant(bug::message_overtakes_aside) &&
       outbox_.get(section::job, resume_job_name(owner_at(pending.getReceiver()))))
     reason = reason_of_aside(pending.getReceiver());
   if (reason.empty()) {
@@ -342,6 +353,7 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool onl
 }
 
 void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
+  if (is_abandonment(pending)) return on_abandonment(pending);
   const auto key = text_of(pending.getReceiver().getKey());
   if (pending.getPurpose() == StoredMessage::Purpose::CANCELLATION)
     return on_cancellation({any_entity(pending.getReceiver().getName().cStr()), key, work}, pending,
@@ -398,12 +410,23 @@ const detail::receiver_info& dispatcher::any_entity(std::string_view name) {
 /// After a refusal, the request stays open, and its sender waits for the reply.
 void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader pending,
                                  canceller by) try {
-  const stored_record<message::OpenRequest> request{outbox_.get(
-      section::ticket, owner_at(pending.getReceiver()) + sortable_hex(pending.getTicket()))};
+  const stored_record<message::OpenRequest> request{find_by_ticket(outbox_, pending)};
   if (request.exists())
     runner_.cancel_request(entity, request->getId(), "the sender has cancelled the request", by);
 } catch (const rejected&) {
   if (!is_deliberate(rejection_from_exception())) throw;
+}
+
+void dispatcher::on_abandonment(StoredMessage::Reader pending) {
+  const auto child = pending.getReceiver();
+  const stored_record<message::OpenRequest> request{find_by_ticket(outbox_, pending)};
+  const stored_record<message::EntitySummary> summary{
+      outbox_.get(section::summary, owner_at(child))};
+  const auto flow = summary->getFlow();
+  if (request.exists() && flow.getRequest() == request->getId() && is_unfinished(flow) &&
+      flow.getDue() != message::Flow::Function::FINISHED)
+    fail_entity(child.getName().cStr(), text_of(child.getKey()), pending.getFailure().cStr(),
+                /*abandons=*/true);
 }
 
 bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
@@ -595,7 +618,7 @@ void dispatcher::discard(StoredMessage::Reader letter) {
     if (outbox_.can_answer(letter)) fail(0, letter, parked_outcome, reason);
   } else if (letter.getPurpose() == StoredMessage::Purpose::CANCELLATION) {
     on_cancellation(entity, letter, canceller::discard);
-  } else if (letter.getStep() != 0 || letter.getTicket() != 0) {
+  } else if (!is_abandonment(letter) && (letter.getStep() != 0 || letter.getTicket() != 0)) {
     runner_.skip(entity, letter, reason);
   }
   records_.use_reserve();

@@ -56,7 +56,8 @@ class dispatcher {
 
   /// Fails the running step of an entity for an operator, and cancels the entity's open requests.
   /// The undos follow in the background. Throws `rejected` if a step would stay without its undo,
-  /// unless `abandons`, which also gives up the undo that the flow is waiting for.
+  /// unless `abandons`, which also gives up the undo that the flow is waiting for, and descends to
+  /// the child flows that have not answered.
   /// @returns false if the entity has neither an unfinished flow nor an open request.
   bool fail_entity(std::string_view entity, std::string_view key, std::string_view reason,
                    bool abandons);
@@ -110,6 +111,7 @@ class dispatcher {
   void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
                        handler_runner::canceller by);
+  void on_abandonment(message::StoredMessage::Reader pending);
   /// Returns why the messages that are set aside for `entity` still wait.
   std::string reason_of_aside(message::EntityAddress::Reader entity);
   /// Handles the oldest message that is set aside for the entity `owner`. See fire() for the

@@ -1,6 +1,7 @@
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/entity/jobs.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/storage/state/key_hash.hpp"
 
 #include <fmt/format.h>
@@ -9,19 +10,21 @@ namespace understudy::entities {
 
 namespace {
 
-/// Returns a text for the operator if the function `due_number` ends `flow` as abandoned although
-/// nobody has asked for that. Otherwise returns an empty string.
-std::string describe_abandonment(message::Flow::Reader flow, std::uint64_t due_number) {
-  if (flow.getDueNumber() != due_number || flow.getDue() != message::Flow::Function::FINISHED ||
-      flow.getIsCancelled())
+/// Returns a text for the operator if the function `due_number` ends `flow` as abandoned. Otherwise
+/// returns an empty string. The text names the steps, because finished() may erase the flow.
+std::string describe_abandonment(const detail::receiver_info& entity, message::Flow::Reader flow,
+                                 std::uint64_t due_number) {
+  if (flow.getDueNumber() != due_number || flow.getDue() != message::Flow::Function::FINISHED)
     return {};
+  std::vector<std::string> names;
   for (const auto step : flow.getSteps())
-    if (step.getIsFinal() && step.getStatus() == message::Flow::Step::Status::NOT_UNDONE)
-      return fmt::format(
-          "the flow is abandoned, because its final step may have acted; settle its steps by hand, "
-          "and discard this letter; the failure was: {}",
-          flow.getReason().cStr());
-  return {};
+    if (step.getStatus() == message::Flow::Step::Status::NOT_UNDONE)
+      names.push_back(shown_step_name(entity, step.getName().cStr()));
+  if (names.empty()) return {};
+  return fmt::format(
+      "the flow is abandoned without undoing {}; settle these steps by hand, and discard this "
+      "letter; the failure was: {}",
+      fmt::join(names, ", "), flow.getReason().cStr());
 }
 
 }  // namespace
@@ -95,13 +98,12 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
   if (series.count >= functions_max)
     throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
-  const auto abandonment = describe_abandonment(summary_of(entity)->getFlow(), series.due_number);
+  const auto abandonment =
+      describe_abandonment(entity.type, summary_of(entity)->getFlow(), series.due_number);
   const auto result = transact(entity, {.call = series.call}, [&](auto& transaction, auto& run) {
     if (transaction.flow().due_number() == series.due_number) transaction.flow().run_due(run);
   });
-  if (!abandonment.empty())
-    add_dead_continuation(entity, key_hash(sortable_hex(series.due_number)), no_function,
-                          abandonment);
+  report_abandonment(entity, series.due_number, abandonment);
   return result.due_number;
 } catch (...) {
   const auto cause = explain_exception(flow_function_label);
@@ -132,6 +134,13 @@ void handler_runner::write_continuation(const entity_run& entity, std::uint64_t 
   set_address(out.initSender(), {environment_.service_name(), entity.type.name}, entity.key);
   out.setReceiver(out.getSender());
   out.setStep(due_number);
+}
+
+/// The letter names no function, so discarding it changes no flow, and causes no further letter.
+void handler_runner::report_abandonment(const entity_run& entity, std::uint64_t due_number,
+                                        std::string_view text) {
+  if (!text.empty())
+    add_dead_continuation(entity, key_hash(sortable_hex(due_number)), no_function, text);
 }
 
 void handler_runner::add_dead_continuation(const entity_run& entity, work_id work,
@@ -166,6 +175,8 @@ void handler_runner::continue_flow(const entity_run& entity,
 
 void handler_runner::skip(const entity_run& entity, message::StoredMessage::Reader pending,
                           std::string_view reason) {
+  const auto abandonment =
+      describe_abandonment(entity.type, summary_of(entity)->getFlow(), pending.getStep());
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();
@@ -176,6 +187,7 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
         if (flow.has_ended())
           transaction.requests().close(flow.outcome().request, std::string{reason});
       });
+  report_abandonment(entity, pending.getStep(), abandonment);
   send_continuation(entity, result.due_number);
 }
 
@@ -215,9 +227,25 @@ bool handler_runner::fail_entity(const entity_run& entity, std::string_view reas
                       transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
                         transaction.flow().fail_for_operator(std::string{reason}, abandons);
                       }).due_number);
+  if (has_flow && abandons && !mutant(bug::child_not_abandoned)) abandon_children(entity, reason);
   if (has_requests)
     start_closing_requests(records_, entity.type.name, entity.key, shortened(reason));
   return has_flow || has_requests;
+}
+
+/// An earlier step may still await a child that has refused the cancellation by next(). An undo
+/// that the operator has not given up keeps its children.
+void handler_runner::abandon_children(const entity_run& entity, std::string_view reason) {
+  const auto summary = summary_of(entity);
+  for (const auto step : summary->getFlow().getSteps())
+    if (step.getSent() > 0 && step.getStatus() != message::Flow::Step::Status::UNDOING)
+      start_cancelling(records_, message::Job::Kind::ABANDON_SENDS, step.getNumber(),
+                       [&](auto job) {
+                         set_address(job.initSender(),
+                                     {environment_.service_name(), entity.type.name}, entity.key);
+                         job.setPosition(step.getSent());
+                         job.setFailure(shortened(reason));
+                       });
 }
 
 // -- Dead letters

@@ -73,6 +73,11 @@ class handler_runner {
   /// Returns the number of the function that is due afterwards, or 0.
   std::uint64_t run_function(const entity_run& entity, const function_series& series,
                              bool is_replay);
+  void abandon_children(const entity_run& entity, std::string_view reason);
+  /// Stores the dead letter of a flow that the function `due_number` has ended, unless `text` is
+  /// empty.
+  void report_abandonment(const entity_run& entity, std::uint64_t due_number,
+                          std::string_view text);
   void add_dead_continuation(const entity_run& entity, work_id work, std::uint64_t due_number,
                              std::string_view reason);
   void send_continuation(const entity_run& entity, std::uint64_t due_number,

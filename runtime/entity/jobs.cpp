@@ -32,6 +32,10 @@ std::string cancelled_job_name(std::string_view id) {
   return "cancelled/" + std::string{id};
 }
 
+std::string step_job_name(std::uint64_t step, Job::Kind kind) {
+  return "cancel/" + sortable_hex(step) + '/' + std::to_string(static_cast<int>(kind));
+}
+
 void put_job(outbox& records, std::string_view name, Job::Kind kind, std::int64_t due_ms,
              const outbox::message_filler& fill = {}) {
   records.put(section::job, name, serialize<StoredMessage>([&](auto job) {
@@ -70,6 +74,11 @@ class job_step {
   /// Returns false if the job's next message must wait. Storing a later due time instead would
   /// write the job's whole message to the log again and again during an outage of the receiver.
   bool can_send() {
+    // If the cancellation came first, a child would start an undo, which the abandonment would give
+    // up.
+    if (job_.getKind() == Job::Kind::CANCEL_SENDS)
+      return !records_.get(section::job,
+                           step_job_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
     if (job_.getKind() == Job::Kind::BROADCAST)
       return job_.getIsFinished() || !is_congested(records_.records().partition().index);
     if (job_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
@@ -84,6 +93,7 @@ class job_step {
       case Job::Kind::BROADCAST: return broadcast();
       case Job::Kind::END_EFFECT: return end_effect();
       case Job::Kind::PARK_EFFECTS: return park_effects();
+      case Job::Kind::ABANDON_SENDS:
       case Job::Kind::CANCEL_SENDS: return cancel_sends();
       case Job::Kind::CANCEL_EFFECTS: return cancel_effects();
       case Job::Kind::CLOSE_REQUESTS: return close_requests();
@@ -250,7 +260,10 @@ class job_step {
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
     walk(section::awaited, owner + sortable_hex(stored_.getStep()), job_step_items_max,
          [&](const std::string& note) {
-           if (note < end) send_cancellation(records_, note, job_.getRepeats());
+           if (note >= end) return;
+           job_.getKind() == Job::Kind::ABANDON_SENDS
+               ? send_abandonment(records_, note, stored_.getFailure())
+               : send_cancellation(records_, note, job_.getRepeats());
          });
   }
 
@@ -353,8 +366,7 @@ bool end_broadcast(outbox& records, std::string_view id) {
 
 void start_cancelling(outbox& records, Job::Kind kind, std::uint64_t step,
                       const outbox::message_filler& fill) {
-  const auto name = "cancel/" + sortable_hex(step) + '/' + std::to_string(static_cast<int>(kind));
-  put_job(records, name, kind, records.records().now_ms(), [&](auto job) {
+  put_job(records, step_job_name(step, kind), kind, records.records().now_ms(), [&](auto job) {
     job.setStep(step);
     fill(job);
   });

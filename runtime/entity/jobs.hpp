@@ -41,8 +41,8 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
 /// Cancels a broadcast, and remembers its id for a day, so that a retry does not start it again.
 /// Returns false if the id is unknown.
 bool end_broadcast(outbox& records, std::string_view id);
-/// Starts the job cancelSends or cancelEffects for `step`. `fill` sets the sender and the last
-/// position.
+/// Starts the job cancelSends, abandonSends or cancelEffects for `step`. `fill` sets the sender and
+/// the last position.
 void start_cancelling(outbox& records, message::Job::Kind kind, std::uint64_t step,
                       const outbox::message_filler& fill);
 /// Cancels the requests that an entity holds open now.

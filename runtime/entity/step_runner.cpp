@@ -384,9 +384,11 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
   if (failure_ && is_undo)
     throw rejected{"the undo of a step has failed, and the flow waits: " + *failure_};
   if (failure_) return fail_step(earlier);
-  if (verdict_ == verdict::next) {
-    // One message of an undo must not cancel another, which could be the refund.
-    is_undo ? work_.cancel_timers_of(step.number) : cancel_work(step, earlier);
+  if (verdict_ == verdict::next && mutant(bug::undo_cancels_retry))
+    work_.cancel_timers_of(step.number);
+  // An undo cancels nothing, because any of its messages or timers could carry the refund.
+  if (verdict_ == verdict::next && !is_undo) {
+    cancel_work(step, earlier);
     step.is_waiting = false;
     step.is_leaving = true;
     step.dead_timers = 0;

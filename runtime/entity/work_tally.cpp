@@ -21,7 +21,8 @@ work_kind kind_of(message::StoredMessage::Reader work) {
 
 work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
   using purpose = message::StoredMessage::Purpose;
-  if (work.getPurpose() == purpose::CANCELLATION) kind = work_kind::cancellation;
+  if (work.getPurpose() == purpose::CANCELLATION || work.getPurpose() == purpose::ABANDONMENT)
+    kind = work_kind::cancellation;
   if (work.getPurpose() == purpose::CONTINUATION) kind = work_kind::continuation;
   if (work.getPurpose() == purpose::END_OF_FAN_OUT) kind = work_kind::fan_out;
   return {kind, work.getReceiver().getService(), work.getReceiver().getName(), work.getType()};

@@ -295,9 +295,7 @@ class entities_client {
       throw command_failure{"no node responds; `status` shows the cause", exit_failed};
     auto response = call_node(config_, **alive, request, 2 * call_timeout(config_));
     if (response && response->status == 200)
-      return print_line(
-          "accepted: any undos run in the background; `entities inspect` shows them. A child flow "
-          "in its final step or in an undo continues, even after --abandon");
+      return print_line("accepted: any undos run in the background; `entities inspect` shows them");
     auto text = response ? explanation_in(*response) : response.error().text;
     if (!response || response->status == 504)
       text += "; the outcome is unknown, so run `entities inspect` before you repeat the command";

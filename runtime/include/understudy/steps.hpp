@@ -54,8 +54,7 @@ struct ending {
 ///    the answer's handler calls none of next(), retry() and wait().
 /// 3. Leaving a step cancels its timers, effects and open requests.
 /// 4. After a failure, each step that may have acted is undone, in reverse order. An undo works
-/// like
-///    a step, but its failure is a dead letter, for which the flow waits.
+///    like a step, but its failure is a dead letter, for which the flow waits.
 template <class Derived, class State>
 class steps : public entity<State> {
  public:
@@ -108,6 +107,7 @@ class steps : public entity<State> {
   void start_steps() { control().start(); }
   /// Leaves the running step, and cancels its timers and its earlier work. The step succeeds once
   /// the messages of this handler are done. Does nothing in a late handler, whose step has ended.
+  /// In an undo, only accepts the current answer, and cancels nothing.
   /// @throws rejected in the handler of a request or a message, if no step is running.
   void next() { control().next(); }
   /// Withdraws the failure of an answer. The handler must send again or set a timer, and the step

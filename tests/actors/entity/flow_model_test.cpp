@@ -100,11 +100,25 @@ class model_run {
       case 8: shop_.pass_an_hour(); break;
       case 9: shop_.resolve_dead_letter(one_in(2)); break;
       case 10: shop_.cancel_as_client(); break;
-      case 11: shop_.fail(key, one_in(4)); break;
+      case 11: one_in(4) ? abandon(key) : void(shop_.fail(key)); break;
       default:
         if (!shop_.call<Stop>({world::type_of(key), key}).empty()) break;
         for (const auto& step : logged(key, "run"))
           EXPECT_FALSE(script(key, step).is_final) << "a final step was cancelled";
+    }
+  }
+
+  /// Once the abandonment of the parent has arrived, no child runs a step.
+  void abandon(const std::string& key) {
+    if (!shop_.fail(key, /*abandons=*/true).empty() || key != "p" || has_ended(key) || one_in(2))
+      return;
+    shop_.settle(/*is_bank_up=*/false);
+    for (const auto& name : shop_.names(section::summary)) {
+      const us::entities::stored_record<us::message::EntitySummary> summary{
+          shop_.hidden.get(section::summary, name)};
+      EXPECT_TRUE(summary->getFlow().getPhase() != us::message::Flow::Phase::RUNNING ||
+                  summary->getFlow().getDue() == us::message::Flow::Function::FINISHED)
+          << name << " continues";
     }
   }
 
@@ -165,6 +179,7 @@ class model_run {
     const auto undos = logged(key, "undo");
     const bool is_done = count(key, "done") > 0;
     ASSERT_EQ(count(key, "done") + count(key, "failed") + count(key, "abandoned"), 1);
+    EXPECT_EQ(shop_.discarded_reports[key], count(key, "abandoned"));
     for (unsigned i = 0; i < step_count; ++i) {
       const auto times = count(key, fmt::format("run {}", i));
       EXPECT_TRUE(times == 1 || (times == 0 && (!is_done || missing_[key].contains(i)))) << i;
@@ -328,6 +343,47 @@ TEST_F(Flow, IsAbandonedIfAnOperatorGivesUpItsFinalStep) {
   EXPECT_THAT(shop_.fail("p"), testing::HasSubstr("--abandon"));
   EXPECT_EQ(shop_.fail("p", /*abandons=*/true), "");
   EXPECT_EQ(story(), "run 0, run 1, left 0, left 1, abandoned");
+}
+
+TEST_F(Flow, IsAbandonedWithAChildThatHasRefusedTheCancellation) {
+  start({{work::local}, {work::child}}, {ship});
+  shop_.fail("p");
+  shop_.settle(/*is_bank_up=*/false);
+  EXPECT_EQ(shop_.fail("p", /*abandons=*/true), "");
+  EXPECT_EQ(story(), "run 0, run 1, left 0, left 1, abandoned");
+  EXPECT_EQ(story("p1"), "run 0, left 0, abandoned");
+  EXPECT_FALSE(shop_.acted["p1"].contains("charge 0"));
+  for (const bool has_letter : {true, true, false}) {
+    EXPECT_EQ(shop_.resolve_dead_letter(/*discards=*/true), has_letter);
+    shop_.settle();
+  }
+}
+
+TEST_F(Flow, LetsARunningChildUndoItselfAtTheFirstAbandonment) {
+  start({{work::child}}, {{}, {work::signal}});
+  shop_.settle();
+  shop_.fail("p", /*abandons=*/true);
+  EXPECT_EQ(story("p0"), "run 0, run 1, undo 1, undo 0, failed");
+  EXPECT_EQ(story(), "run 0, failed");
+}
+
+TEST_F(Flow, AbandonsAChildThatWaitsForAnotherVersion) {
+  start({{work::child}}, {{work::charge}, ship});
+  shop_.deliver();
+  scripts[1].order = {1};
+  shop_.release();
+  shop_.settle();
+  shop_.fail("p", /*abandons=*/true);
+  EXPECT_EQ(story("p0"), "run 0, left 0, abandoned");
+}
+
+TEST_F(Flow, RetriesARefundAlthoughItsUndoCallsNext) {
+  start({{.does = work::local, .reacts = reaction::retry}, {work::rejection}});
+  shop_.run_effect(attempt::rejected);
+  EXPECT_EQ(story(), "run 0, undo 0");
+  shop_.pass_an_hour();
+  EXPECT_EQ(story(), "run 0, undo 0, failed");
+  EXPECT_TRUE(shop_.acted["p"].contains("refund 0"));
 }
 
 TEST_F(Flow, TellsTheOperatorIfItsFinalStepEndsInDoubt) {

@@ -15,7 +15,8 @@ using us::entities::section;
 using us::entities::stored_message;
 
 enum class work { charge, child, signal, desk, fan_out, local, rejection, bug };
-/// What the handler of a charge's answer does if the charge is not done.
+/// What the handler of a charge's answer does if the charge is not done. With `retry`, the undo
+/// also retries its refund by a timer, and sends a notice whose answer calls next().
 enum class reaction { none, mail, retry, rejection, bug };
 
 struct step_script {
@@ -43,7 +44,7 @@ struct bank : us::effect {
 template <unsigned Depth>
 struct flow : us::steps<flow<Depth>, Rows> {
   using requests = us::list<Ask, Stop, Start>;
-  using messages = us::list<Tick, Due, us::answer<Release>, us::answer<Ask>>;
+  using messages = us::list<Tick, Due, Item, us::answer<Release>, us::answer<Ask>>;
   using tables = us::list<us::table<Item, "desks">>;
   using step = typename us::steps<flow, Rows>::step;
 
@@ -77,6 +78,8 @@ struct flow : us::steps<flow<Depth>, Rows> {
   void undo() {
     this->log("undo " + std::to_string(Index));
     tell_bank("refund", std::to_string(Index));
+    if (scripts[Depth].steps[Index].reacts == reaction::retry)
+      tell_bank("notice", std::to_string(Index));
   }
   void run_step(const std::string& name) {
     this->log("run " + name);
@@ -101,7 +104,7 @@ struct flow : us::steps<flow<Depth>, Rows> {
         .setText(verb + " " + name);
   }
   void on(us::answer<Release> charge) {
-    if (charge.name().empty()) return;
+    if (charge.name().empty()) return on_other_answer(charge.request().getText(), charge.done());
     if (charge.done()) return script(charge.name()).has_timeout ? this->next() : void();
     switch (script(charge.name()).reacts) {
       case reaction::none: return;
@@ -111,6 +114,14 @@ struct flow : us::steps<flow<Depth>, Rows> {
       case reaction::bug: throw std::runtime_error{"a bug"};
     }
   }
+  void on_other_answer(const std::string& text, bool is_done) {
+    const auto name = text.substr(text.find(' ') + 1);
+    if (is_done && text.starts_with("notice")) this->next();
+    if (is_done || !text.starts_with("refund") || script(name).reacts != reaction::retry) return;
+    this->template timer<Item>(1h, name).setValue(std::stoul(name));
+    this->retry();
+  }
+  void on(Item::Reader again) { tell_bank("refund", std::to_string(again.getValue())); }
   void on(us::answer<Ask> asked) {
     if (asked.done() && !asked.name().empty() && script(asked.name()).has_timeout) this->next();
   }
@@ -231,6 +242,9 @@ class world final : public us::entities::dispatch_environment {
     const auto letters = names(section::dead);
     if (letters.empty()) return false;
     const std::string bytes{*hidden.get(section::dead, letters.front())};
+    if (const stored_message letter{bytes};
+        discards && letter->getFailure().startsWith("the flow is abandoned"))
+      ++discarded_reports[std::string{us::text_of(letter->getReceiver().getKey())}];
     if (discards) handlers().discard(*stored_message{bytes});
     if (discards || error_of([&] { handlers().replay(*stored_message{bytes}); }).empty())
       hidden.erase(section::dead, letters.front());
@@ -248,6 +262,7 @@ class world final : public us::entities::dispatch_environment {
   us::entities::outbox hidden{*this, records};
   std::map<std::string, std::vector<std::string>> logs;  ///< By the key of the flow.
   std::map<std::string, std::set<std::string>> acted;    ///< What the bank has executed, by flow.
+  std::map<std::string, int> discarded_reports;  ///< The letters of abandoned flows, by flow.
   std::string last_effect_id;
   us::entities::dispatch_limits bounds;
 

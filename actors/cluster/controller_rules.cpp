@@ -74,9 +74,9 @@ result<std::string> store_schemas(cluster_view& view,
                                   message::ClusterCommand::AddSchemas::Reader command) {
   const auto bytes = command.getCatalog().asChars();
   const auto sent = decode_catalog({bytes.begin(), bytes.size()});
-  if (!sent || (*sent).size() != 1)
-    return failure{errc::invalid_input, "the command does not contain the schemas of one program"};
-  auto next = add_schemas(view.schemas.get(), (*sent).front(), command.getAcceptedChange().cStr());
+  if (!sent || (*sent).empty())
+    return failure{errc::invalid_input, "the command does not contain the schemas of a program"};
+  auto next = add_versions(view.schemas.get(), *sent, command.getAcceptedChange().cStr());
   if (!next) return next;
   view.schemas = shared_bytes{std::move(*next)};
   return std::string{};

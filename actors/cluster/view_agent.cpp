@@ -2,6 +2,7 @@
 
 #include "actors/cluster/configured_view.hpp"
 #include "actors/cluster/controller.hpp"
+#include "actors/cluster/metadata_group.hpp"
 #include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/recovery_rules.hpp"
 #include "actors/cluster/room_reporter.hpp"
@@ -33,16 +34,43 @@ namespace {
 constexpr std::size_t agent_commands_max = 256;
 constexpr duration view_wait_max = std::chrono::seconds{2};
 
+/// The file has the format of a view, for the sake of its checksum.
+constexpr auto pending_versions_file = "pending-versions";
+
+/// Returns no versions if the file is missing or damaged.
+std::vector<program_schemas> load_pending_versions(disk& storage) {
+  const auto stored = load_view(storage, pending_versions_file);
+  if (!stored) return {};
+  auto versions = decode_catalog((*stored).schemas.get());
+  if (!versions) return {};
+  return std::move(*versions);
+}
+
+/// Only warns of a failure, because a node with a full disk must still start.
+void store_pending_versions(const node_context& node,
+                            const std::vector<program_schemas>& versions) {
+  const auto stored = store_view(
+      *node.ports.disk, {.schemas = shared_bytes{encode_catalog(versions)}}, pending_versions_file);
+  if (!stored)
+    node.ports.log->write(severity::warning, "version_not_stored",
+                          {{"reason", stored.error().text}});
+}
+
+status remove_pending_versions(disk& storage) {
+  const auto removed = storage.remove(pending_versions_file);
+  return removed ? storage.sync_directory("") : removed;
+}
+
 class view_agent final : public node_actor {
  public:
   view_agent(caf::actor_config& config, node_ptr context,
              std::shared_ptr<const cluster_config> cluster,
              std::shared_ptr<const node_status_table> peers,
-             std::shared_ptr<const program_schemas> schemas)
+             std::shared_ptr<const std::vector<program_schemas>> versions)
       : node_actor(config, std::move(context)),
         cluster_(std::move(cluster)),
         peers_(std::move(peers)),
-        schemas_(std::move(schemas)) {}
+        versions_(std::move(versions)) {}
 
   const char* name() const override { return "view agent"; }
 
@@ -256,17 +284,21 @@ class view_agent final : public node_actor {
   /// on one node must not stop all other nodes at once.
   bool accept_schemas(const cluster_view& view) {
     if (schema_state_ == schema_state::covered) return true;
-    const auto covered =
-        check_schemas(view.schemas.get(), *schemas_, cluster_->accepted_schema_change);
-    if (!covered) {
+    const auto next =
+        add_versions(view.schemas.get(), *versions_, cluster_->accepted_schema_change);
+    if (!next) {
       // The next start finds the stored view, and ends with the exit code of a wrong configuration.
       if (node().settings && node().settings->start_again)
         node().settings->start_again();
       else
-        quit(permanent_failure(covered.error().text));
+        quit(permanent_failure(next.error().text));
       return false;
     }
-    schema_state_ = *covered ? schema_state::covered : schema_state::missing;
+    schema_state_ = *next == view.schemas.get() ? schema_state::covered : schema_state::missing;
+    if (schema_state_ == schema_state::covered && versions_->size() > 1)
+      run_job(
+          lane::bulk, [disk = node().ports.disk] { return remove_pending_versions(*disk); },
+          [](const status&) {});
     announce_schemas();
     return true;
   }
@@ -275,7 +307,7 @@ class view_agent final : public node_actor {
     if (schema_state_ != schema_state::missing || !schema_announcement_.expired()) return;
     const auto command = std::make_shared<pending_command>([](auto) {});
     auto body = command->message().getRoot<message::ClusterCommand>().initAddSchemas();
-    body.setCatalog(data_of(encode_catalog({*schemas_})));
+    body.setCatalog(data_of(encode_catalog(*versions_)));
     body.setAcceptedChange(cluster_->accepted_schema_change);
     schema_announcement_ = command;
     submit(command);
@@ -383,7 +415,7 @@ class view_agent final : public node_actor {
 
   std::shared_ptr<const cluster_config> cluster_;
   std::shared_ptr<const node_status_table> peers_;
-  std::shared_ptr<const program_schemas> schemas_;
+  std::shared_ptr<const std::vector<program_schemas>> versions_;
   schema_state schema_state_ = schema_state::unchecked;
   std::weak_ptr<pending_command> schema_announcement_;
   std::uint64_t recovered_version_ = 0;   ///< The view from which this node has begun a generation.
@@ -400,11 +432,37 @@ class view_agent final : public node_actor {
 
 }  // namespace
 
+result<std::vector<program_schemas>> load_first_view(const node_context& node,
+                                                     const cluster_config& config,
+                                                     const program_schemas& own) {
+  const auto& accepted = config.accepted_schema_change;
+  auto versions = load_pending_versions(*node.ports.disk);
+  const bool is_pending =
+      std::ranges::count(versions, own.fingerprint, &program_schemas::fingerprint) > 0;
+  versions.push_back(own);
+  while (versions.size() > 1 && encode_catalog(versions).size() > catalog_bytes_max)
+    versions.erase(versions.begin());
+  const auto seed = add_versions({}, versions, accepted);
+  if (auto published = publish_first_view(node, config, shared_bytes{seed ? *seed : std::string{}});
+      !published)
+    return published.error();
+  const auto view = node.view();
+  const auto next =
+      view->is_provisional ? seed : add_versions(view->schemas.get(), versions, accepted);
+  if (!next) return next.error();
+  const auto is_listed = check_schemas(view->schemas.get(), own);
+  if (!is_pending && (view->is_provisional || !is_listed || !*is_listed)) {
+    store_pending_versions(node, versions);
+    versions.push_back(own);
+  }
+  return versions;
+}
+
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
                             const std::shared_ptr<const cluster_config>& cluster,
                             std::shared_ptr<const node_status_table> peers,
-                            std::shared_ptr<const program_schemas> schemas) {
-  return system.spawn<view_agent>(node, cluster, std::move(peers), std::move(schemas));
+                            std::shared_ptr<const std::vector<program_schemas>> versions) {
+  return system.spawn<view_agent>(node, cluster, std::move(peers), std::move(versions));
 }
 
 }  // namespace understudy::metadata

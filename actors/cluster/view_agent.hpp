@@ -26,9 +26,20 @@
 
 namespace understudy::metadata {
 
+/// Publishes the node's first view, and checks that the program `own` can read the cluster's data.
+///
+/// A version serves without waiting for the metadata group, and may be replaced before a view lists
+/// it. The node therefore keeps such pending versions in a file until the agent has announced them.
+/// Blocks.
+/// @returns the pending versions, oldest first, followed by `own`.
+result<std::vector<program_schemas>> load_first_view(const node_context& node,
+                                                     const cluster_config& config,
+                                                     const program_schemas& own);
+
+/// Starts the agent. `versions` is the result of load_first_view().
 caf::actor spawn_view_agent(caf::actor_system& system, const node_ptr& node,
                             const std::shared_ptr<const cluster_config>& cluster,
                             std::shared_ptr<const node_status_table> peers,
-                            std::shared_ptr<const program_schemas> schemas);
+                            std::shared_ptr<const std::vector<program_schemas>> versions);
 
 }  // namespace understudy::metadata

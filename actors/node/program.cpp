@@ -23,7 +23,6 @@
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_metrics.hpp"
 #include "runtime/cluster/node_settings.hpp"
-#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/disk_limit.hpp"
@@ -53,6 +52,7 @@ struct node_plan {
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
   limits_adjuster adjust_limits;
   std::shared_ptr<const program_schemas> schemas;
+  std::shared_ptr<const std::vector<program_schemas>> versions = {};
   engine_ptr rocks = {};  ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
   std::shared_ptr<child_registry> root_children = {};
@@ -239,8 +239,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
        .start = start_with(spawn_partition_manager, node, replicas_of_plan(*plan)),
        .drain_timeout = seconds{8}},
       {.name = "view agent",
-       .start =
-           start_with(metadata::spawn_view_agent, node, complete, plan->node_table, plan->schemas)},
+       .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table,
+                           plan->versions)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   const auto early = entity_children(node, plan);
@@ -277,19 +277,6 @@ engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context
 #else
   return rocks_engine(limits);
 #endif
-}
-
-/// Publishes the node's first view, and checks that the program can read the cluster's data.
-status load_first_view(const node_context& node, const cluster_config& config,
-                       const program_schemas& own) {
-  auto seed = add_schemas({}, own);
-  if (!seed) return seed.error();
-  if (auto published = metadata::publish_first_view(node, config, shared_bytes{std::move(*seed)});
-      !published)
-    return published;
-  const auto checked =
-      check_schemas(node.view()->schemas.get(), own, config.accepted_schema_change);
-  return checked ? status{done{}} : checked.error();
 }
 
 /// Returns true if browsers request `path` unchanged, without escaping or removing anything.
@@ -404,12 +391,13 @@ node_program make_program(const app& application, const cluster_config& config,
                              describe_stored_types(application.services, application.version))};
   return [shared](caf::actor_system& system, const node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
-    if (auto loaded = load_first_view(*node, complete, *shared.schemas); !loaded)
-      throw std::runtime_error{loaded.error().text};
+    auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
+    if (!versions) throw std::runtime_error{versions.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));
     node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
+    plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));

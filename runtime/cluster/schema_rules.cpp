@@ -187,4 +187,17 @@ result<std::string> add_schemas(std::string_view catalog, const program_schemas&
                  "the schemas of the program's stored types exceed 1 MiB; use fewer types"};
 }
 
+result<std::string> add_versions(std::string_view catalog,
+                                 const std::vector<program_schemas>& versions,
+                                 std::string_view accepted) {
+  std::string next{catalog};
+  for (std::size_t i = 0; i + 1 < versions.size(); ++i) {
+    if (const auto is_listed = check_schemas(catalog, versions[i]); is_listed && *is_listed)
+      next = catalog;
+    else if (auto added = add_schemas(next, versions[i], accepted))
+      next = std::move(*added);
+  }
+  return add_schemas(next, versions.back(), accepted);
+}
+
 }  // namespace understudy

@@ -30,4 +30,11 @@ result<bool> check_schemas(std::string_view catalog, const program_schemas& own,
 result<std::string> add_schemas(std::string_view catalog, const program_schemas& own,
                                 std::string_view accepted = {});
 
+/// Like add_schemas() for the last of `versions`, which must not be empty. First adds the others,
+/// which have run on one node while its view did not list them. Skips those that `catalog` refuses,
+/// and those before a listed one, because an accepted change may have replaced them.
+result<std::string> add_versions(std::string_view catalog,
+                                 const std::vector<program_schemas>& versions,
+                                 std::string_view accepted = {});
+
 }  // namespace understudy

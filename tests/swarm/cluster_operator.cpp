@@ -5,7 +5,6 @@
 #include "actors/backup/take_backup.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/node_settings.hpp"
-#include "runtime/cluster/schema_catalog.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -409,11 +408,7 @@ void cluster_operator::follow_advice() {
 
 std::string cluster_operator::finish() {
   remove_misconfigured_nodes();
-  // docs/operate/upgrades.md: a cluster that was upgraded before its first view does not know
-  // version 1.
-  const auto known = *decode_catalog(cluster_.view()->schemas.get());
   const bool is_second =
-      (known.size() == 1 && known.front().version == "2") ||
       cluster_.machines.at(cluster_.members().front()).file.shared.contains("service.counter");
   for (auto& [name, host] : cluster_.machines) {
     const auto node = cluster_.world().node(name).context();

@@ -2,6 +2,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/schema_rules.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 
@@ -256,6 +257,14 @@ TEST(SchemaRules, RejectADamagedCatalogAndBoundItsSize) {
   EXPECT_FALSE(us::add_schemas(catalog, large("d", us::catalog_bytes_max)));
 }
 
+TEST(SchemaRules, DoNotAddAPendingVersionAgainAfterAnAcceptedChange) {
+  const auto first = shop<OldItem>("1", true), second = shop<OldItem>("2");
+  const std::vector versions{schemas_of(first), schemas_of(second), schemas_of(second)};
+  const auto id = change_id(refusal(catalog_after({first}), second));
+  const auto catalog = *us::add_versions({}, versions, id);
+  EXPECT_EQ(*us::add_versions(catalog, versions), catalog);
+}
+
 class SchemaCheck : public testing::Test {
  protected:
   void SetUp() override {
@@ -305,6 +314,31 @@ TEST_F(SchemaCheck, LetsOnlyAKnownVersionLackAName) {
   EXPECT_EQ(run("c", shop<OldItem>("1", true)), "");
   EXPECT_EQ(run("c", shop<OldItem>("1")), "");
   EXPECT_THAT(run("b", shop<NewItem>("1")), HasSubstr("of service shop is missing"));
+}
+
+TEST_F(SchemaCheck, RemembersAVersionThatRanWithoutTheMetadataGroup) {
+  for (const auto* node : {"a", "b"}) cluster_.node(node).crash();
+  EXPECT_EQ(run("c", shop<NewItem>("2")), "");
+  EXPECT_THAT(run("c", shop<RivalItem>("3")), HasSubstr("stored by version 2"));
+  EXPECT_EQ(run("c", shop<NewItem>("3", true)), "");
+  for (const auto* node : {"a", "b"}) cluster_.node(node).start();
+  cluster_.advance(10s);
+  EXPECT_EQ(run("a", shop<NewItem>("2")), "");
+}
+
+class SchemaCheckOfANewCluster : public SchemaCheck {
+  void SetUp() override {}
+};
+
+TEST_F(SchemaCheckOfANewCluster, RemembersAVersionThatRanOnlyBeforeTheFirstView) {
+  for (const auto* node : {"a", "b", "c"}) {
+    ASSERT_TRUE(cluster_.node(node).context()->view()->is_provisional);
+    cluster_.node(node).crash();
+  }
+  for (const auto* node : {"a", "b", "c"}) start(node, shop<OldItem>("2", true));
+  cluster_.advance(5s);
+  ASSERT_FALSE(cluster_.node("a").context()->view()->is_provisional);
+  EXPECT_EQ(run("a", shop<OldItem>("1")), "");
 }
 
 TEST_F(SchemaCheck, StopsOneOfTwoRivalVersions) {

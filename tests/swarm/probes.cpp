@@ -3,6 +3,8 @@
 #include "runtime/entity/entity_host.hpp"
 #include "tests/swarm/workload.hpp"
 
+#include "tests/support/record_counter.capnp.h"
+
 namespace understudy::swarm {
 namespace {
 
@@ -55,6 +57,21 @@ std::deque<probe_result> probe_all(deployment& cluster) {
   (void)cluster.world().run_until([&] { return *pending == 0; },
                                   5 * cluster.config().timing.request_timeout);
   return *results;
+}
+
+/// Returns true if the service that the second version adds answers through every node.
+bool serves_counter(deployment& cluster) {
+  return std::ranges::all_of(cluster.reachable(), [&](const std::string& node) {
+    if (!cluster.machines.at(node).file.shared.contains("service.counter") ||
+        std::ranges::count(cluster.reachable(), node) == 0)
+      return false;
+    const auto call = cluster.client(node).call<::counter::Add, ::counter::Total>(
+        service_ref{"counter"}, [](auto out) { out.setAmount(1); });
+    const auto is_done = std::make_shared<bool>();
+    call.then([is_done](const auto& ended) { *is_done = ended.done(); });
+    return cluster.world().run_until([&] { return *is_done; },
+                                     cluster.config().timing.request_timeout);
+  });
 }
 
 const inspectable* replica_on(sim::node& node, const std::string& group) {
@@ -179,7 +196,7 @@ std::string find_false_signal(deployment& cluster) {
     for (const auto& each : probes)
       if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served())
         return "a node is ready, but does not serve " + each.describe();
-    if (reason.starts_with("counter: ")) continue;  // No probe reaches the service of an upgrade.
+    if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;

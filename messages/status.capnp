@@ -47,6 +47,12 @@ struct NodeStatus {
     used @0 :UInt64;
     limit @1 :UInt64;
     exhausted @2 :Bool;        # True while the node rejects work for lack of the resource.
+    holders @3 :List(Holder);  # Only for memory: the records and the buffers that are not empty.
+
+    struct Holder {
+      name @0 :Text;
+      bytes @1 :UInt64;
+    }
   }
 
   struct Outbox {

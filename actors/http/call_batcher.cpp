@@ -41,10 +41,12 @@ http_response unconverted_response(bool is_read_only, const std::string& cause) 
                       : unknown_response("the request was executed, but " + text);
 }
 
-/// Returns the size of the largest JSON reply. Replies are converted one at a time.
+/// Returns the size of the largest JSON reply. Replies are converted one at a time, and the server
+/// holds two copies of a response.
 std::size_t json_reply_bytes_max(const node_context& node) {
-  return node.memory ? std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20)
-                     : SIZE_MAX;
+  if (!node.memory) return SIZE_MAX;
+  return std::min(std::max<std::size_t>(node.memory->buffer_bytes(SIZE_MAX), 16u << 20),
+                  node.memory->account()->left_for(memory_use::http_responses) / 2);
 }
 
 http_response cancelled_response(int status, const call_outcome& outcome) {
@@ -236,7 +238,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     call_outcome outcome;
     std::optional<http_access> reader = {};  ///< Set if the client may not write.
     bool is_read_only = false;
-    std::shared_ptr<void> reservation = {};  ///< The memory for converting a large reply.
+    std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
     std::shared_ptr<open_call> open = {};
 
     void respond(std::size_t bytes_max) const {
@@ -288,18 +290,17 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   }
 
   void complete(call done) {
-    if (done.outcome.reply.size() > small_message_bytes_max && node_->memory) {
-      done.reservation = node_->memory->reserve_for_conversion(done.outcome.reply.size());
-      if (!done.reservation)
+    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max) {
+      done.reservation = std::make_shared<memory_claim>(node_.get(), memory_use::json_replies);
+      if (bytes > done.reservation->limit())
         return done.reply.send(unconverted_response(
             done.is_read_only,
-            "the JSON replies at this node would exceed their limit, an eighth of memory_max"));
-    }
-    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max)
+            "the JSON replies at this node would exceed their limit, which follows memory_max"));
+      done.reservation->set(bytes);
       return http_reply{done.reply}.convert_on_worker(
-          bytes, [large = std::move(done), bytes_max = json_reply_bytes_max(*node_)] {
-            large.respond(bytes_max);
-          });
+          bytes,
+          [large = std::move(done), node = node_] { large.respond(json_reply_bytes_max(*node)); });
+    }
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
     completed_.push_back(std::move(done));

@@ -77,6 +77,7 @@ void execute_slice(leader_actor* self, request_slice& slice) {
   };
   s.pipeline.enqueue_reply(s.batch->execute(slice, self->epoch(), self->log().last_index().next(),
                                             s.pipeline.current_limits(), flush_entry));
+  s.pipeline.count_memory();
 }
 
 /// Returns true if a leadership transfer makes the leader redirect `batch`.

@@ -30,7 +30,10 @@ class session_barrier {
   /// `bytes_max` bounds the total size of the held requests.
   session_barrier(node_actor& self, multi_writer::replica_core& core, std::size_t bytes_max,
                   execute_callback execute)
-      : self_(self), core_(core), execute_(std::move(execute)), held_requests_(bytes_max) {}
+      : self_(self),
+        core_(core),
+        execute_(std::move(execute)),
+        held_requests_(&self.node(), bytes_max) {}
 
   /// Executes, holds or rejects a SubmitBatch frame. Requires an open core.
   void submit(const frame& request, const sender& from);

@@ -361,7 +361,7 @@ class coordinator final : public node_actor {
   std::optional<multi_writer::request_router> router_;
   time_point last_remote_request_at_{};
 
-  wait_queue<waiting_request> waiting_{group_.limits.pending_request_bytes};
+  wait_queue<waiting_request> waiting_{&node(), group_.limits.pending_request_bytes};
   quorum_availability availability_{node().timing.heartbeat_timeout};
   read_quorum read_quorum_;
   std::uint64_t round_ = 0;  ///< The newest round that has started.

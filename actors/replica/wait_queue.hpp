@@ -6,8 +6,10 @@
 /// deadlines. A batch that is ready overtakes older batches that still wait. For backpressure, the
 /// queue counts the bytes of its batches.
 
+#include "runtime/node/memory_account.hpp"
 #include "runtime/ports/clock.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -18,13 +20,19 @@ namespace understudy {
 template <class Batch>
 class wait_queue {
  public:
-  explicit wait_queue(std::size_t bytes_max = SIZE_MAX) : bytes_max_(bytes_max) {}
+  /// Creates a queue without a bound, for batches that the memory account counts elsewhere.
+  wait_queue() : wait_queue(nullptr, SIZE_MAX) {}
+  /// Creates a queue that takes up to `bytes_max` from the memory account of `node`.
+  wait_queue(const node_context* node, std::size_t bytes_max)
+      : bytes_max_(bytes_max), memory_(node, memory_use::replication) {}
 
   /// Returns true if a batch of `bytes` bytes fits within the bound.
-  bool has_room(std::size_t bytes) const { return bytes_ + bytes <= bytes_max_; }
+  bool has_room(std::size_t bytes) const {
+    return memory_.bytes() + bytes <= std::min(bytes_max_, memory_.limit());
+  }
   /// Appends `batch`, even if the queue has no room.
   void push(Batch batch, std::size_t bytes, time_point deadline) {
-    bytes_ += bytes;
+    memory_.add(bytes);
     waiting_.push_back({std::move(batch), bytes, deadline});
   }
   /// Calls `try_finish(batch, overdue)` for each batch, oldest first, and removes the batches for
@@ -32,13 +40,13 @@ class wait_queue {
   /// `try_finish` must not change the queue. Returns the total size of the removed batches.
   template <class F>
   std::size_t release(time_point now, F try_finish) {
-    const auto bytes_before = bytes_;
+    const auto bytes_before = memory_.bytes();
     std::erase_if(waiting_, [&](entry& each) {
       if (!try_finish(each.batch, now >= each.deadline)) return false;
-      bytes_ -= each.bytes;
+      memory_.remove(each.bytes);
       return true;
     });
-    return bytes_before - bytes_;
+    return bytes_before - memory_.bytes();
   }
 
   bool empty() const { return waiting_.empty(); }
@@ -51,7 +59,7 @@ class wait_queue {
   };
 
   std::size_t bytes_max_;
-  std::size_t bytes_ = 0;
+  memory_claim memory_;
   std::vector<entry> waiting_;
 };
 

@@ -36,12 +36,34 @@ void fill_usage(message::NodeStatus::Usage::Builder out, resource_usage usage, b
   out.setExhausted(exhausted);
 }
 
+/// Returns the names and the bytes of the records and of each use of the memory account.
+std::vector<std::pair<const char*, std::uint64_t>> memory_by_holder(const memory_limit& memory) {
+  std::vector<std::pair<const char*, std::uint64_t>> holders;
+  holders.emplace_back("records", memory.status().sample.records);
+  for (std::size_t i = 0; i < memory_use_count; ++i) {
+    const auto use = static_cast<memory_use>(i);
+    holders.emplace_back(memory_use_name(use), memory.account()->held(use));
+  }
+  return holders;
+}
+
+void fill_memory_holders(message::NodeStatus::Usage::Builder out, const memory_limit& memory) {
+  auto holders = memory_by_holder(memory);
+  std::erase_if(holders, [](const auto& each) { return each.second == 0; });
+  auto list = out.initHolders(static_cast<unsigned>(holders.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setName(holders[i].first);
+    list[i].setBytes(holders[i].second);
+  }
+}
+
 }  // namespace
 
 void add_resource_status(const node_context& node, message::NodeStatus::Builder status) {
   if (node.memory) {
     const auto memory = node.memory->status();
     fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);
+    fill_memory_holders(status.getMemory(), *node.memory);
   }
   const auto disk = file_system_usage(node);
   if (!disk) return;
@@ -64,6 +86,13 @@ void update_resource_metrics(const node_context& node) {
     set("understudy_memory_limit_bytes", "Memory limit of the node", memory.sample.limit);
     set("understudy_memory_exhausted", "1 while the node has no memory for more data, else 0",
         memory.exhausted ? 1 : 0);
+    set("understudy_memory_account_bytes", "Memory that all buffers may hold together",
+        node.memory->account()->size());
+    for (const auto& [holder, bytes] : memory_by_holder(*node.memory))
+      node.metrics
+          ->make_gauge("understudy_memory_held_bytes", "Memory of the records and of each buffer",
+                       {{"holder", holder}})
+          .set(static_cast<double>(bytes));
   }
   if (const auto disk = file_system_usage(node)) {
     set("understudy_disk_used_bytes", "Used space in the file system of the data directory",

@@ -1,37 +1,29 @@
 #include "runtime/net/connection_limits.hpp"
 
-#include "runtime/node/context.hpp"
-#include "runtime/node/memory_limit.hpp"
-
 #include <fmt/format.h>
 
 #include <algorithm>
 
 namespace understudy {
 
-connection_budget plan_connection_memory(std::uint64_t limit) {
-  constexpr std::uint64_t buffer_bytes_max = 1u << 30;
-  return {.before_login_bytes = rules::memory_headroom(limit) / 10,
-          .idle_bytes = limit / 8,
-          .buffer_bytes = std::min(limit / 8, buffer_bytes_max)};
+std::size_t user_connections_max(const memory_account& account, std::size_t bytes_each) {
+  constexpr auto use = memory_use::connections;
+  if (account.held(use) + bytes_each <= account.left_for(use)) return SIZE_MAX;
+  return account.guaranteed() / bytes_each;
 }
 
-connection_budget connection_budget_of(const node_context* node) {
-  const bool has_limit = node != nullptr && node->memory;
-  return plan_connection_memory(has_limit ? node->memory->status().sample.limit
-                                          : std::uint64_t{8} << 30);
-}
-
-result<user_shares::ticket> user_shares::acquire(const std::string& name, user_role role) {
+result<user_shares::ticket> user_shares::acquire(const std::string& name, user_role role,
+                                                 std::size_t share_max) {
   const auto found = counts_.find(name);
   const auto own = found == counts_.end() ? 0 : found->second;
   const auto reserved = role == user_role::operate ? 0 : (capacity_ + 14) / 16;
   const auto left = capacity_ - std::min(capacity_, reserved + total_ - own);
-  if (const auto share = left - left / 4; own >= share)
+  if (const auto share = std::min(left - left / 4, share_max); own >= share)
     return failure{
         errc::overloaded,
-        fmt::format("the share of user {} is {} of this node's {} {}; close some of them",
-                    name.empty() ? "default" : name, share, capacity_, unit_)};
+        fmt::format("the share of user {} is {} of this node's {} {}{}; close some of them",
+                    name.empty() ? "default" : name, share, capacity_, unit_,
+                    share == share_max ? " while memory is scarce (memory_max)" : "")};
   const auto counted = counts_.try_emplace(name, 0).first;
   ++counted->second;
   ++total_;

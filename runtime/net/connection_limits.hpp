@@ -1,8 +1,9 @@
 #pragma once
-/// The limits that keep the connections of one client from harming the other clients: the memory
-/// that connections may hold, each user's share of a port, and the choice of the connections to
-/// close. The module performs no I/O. descriptor_budget.hpp divides the file descriptors.
+/// The limits that keep the connections of one client from harming the other clients: each user's
+/// share of a port, and the choice of the connections to close. The module performs no I/O.
+/// descriptor_budget.hpp divides the file descriptors.
 
+#include "runtime/node/memory_account.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <cstddef>
@@ -16,26 +17,10 @@
 
 namespace understudy {
 
-struct node_context;
-
-/// The bytes that the connections of one port may hold. Each port has a budget of its own, so that
-/// a flood at one port cannot lock the clients out of another port.
-struct connection_budget {
-  /// For the connections in one stage before a login. A node has five such stages: `address`, and
-  /// the TLS handshake and the login of two client ports. Together, the stages get half of the
-  /// headroom (memory_limit.hpp).
-  std::size_t before_login_bytes = 0;
-  /// For the state that even an idle connection has. Bounds the number of connections.
-  std::size_t idle_bytes = 0;
-  /// For the input, the output and the session state of all connections.
-  std::size_t buffer_bytes = 0;
-};
-
-/// Returns the budget for a node with a memory limit of `limit` bytes.
-connection_budget plan_connection_memory(std::uint64_t limit);
-/// Returns the budget of `node`. A null node, or a node without a memory limit, counts as having
-/// 8 GiB. Thread-safe.
-connection_budget connection_budget_of(const node_context* node);
+/// Returns how many connections of `bytes_each` one user may have at a port: any number while
+/// `account` has room for another one, and otherwise as many as fit into a guaranteed share. Open
+/// connections are not taken back, so a share for all users together would lock out the operator.
+std::size_t user_connections_max(const memory_account& account, std::size_t bytes_each);
 
 /// Divides a fixed number of slots, such as the connections of a port, among the users.
 ///
@@ -56,8 +41,9 @@ class user_shares {
   user_shares& operator=(const user_shares&) = delete;
 
   /// Takes a slot for the user `name`, which is empty for anonymous clients. If the user's share is
-  /// used up, fails with a text for the client that needs no JSON escapes.
-  result<ticket> acquire(const std::string& name, user_role role);
+  /// used up, fails with a text for the client that needs no JSON escapes. `share_max` is the
+  /// result of user_connections_max().
+  result<ticket> acquire(const std::string& name, user_role role, std::size_t share_max = SIZE_MAX);
 
  private:
   std::size_t capacity_;

@@ -27,6 +27,10 @@ class unauthenticated_connections {
   /// Creates a table for `capacity` connections, which must be positive.
   explicit unauthenticated_connections(std::size_t capacity = count_max) : capacity_(capacity) {}
 
+  /// Changes the capacity, which must be positive. A table above its capacity stops growing.
+  void set_capacity(std::size_t capacity) { capacity_ = capacity; }
+  std::size_t size() const { return entries_.size(); }
+
   /// Adds the connection `id` from `host`.
   /// @returns the id of an evicted connection, which the caller must close, or nullopt.
   std::optional<std::int64_t> add(std::int64_t id, const std::string& host) {

@@ -68,6 +68,10 @@ void memory_limit::measure() {
   const auto is_scarce = sample_.resident + rules::memory_headroom(sample_.limit) >= sample_.limit;
   probe_->set_scarce(is_scarce);
   if (is_scarce) sample_ = probe_->sample();
+  // Whatever is resident and has no claim shrinks the account, just as the records do.
+  const auto claimed = std::min<std::uint64_t>(account_->total_held(), sample_.resident);
+  const auto unclaimed = std::max(sample_.resident - claimed, sample_.records);
+  account_->fit_to(sample_.limit - std::min(sample_.limit, unclaimed));
 }
 
 /// A peer's room shrinks only when the peer applies the writes, which may be much later. For a
@@ -167,27 +171,23 @@ void memory_limit::track_replies(const std::vector<frame>& replies) {
   for (const auto& each : replies) {
     if (!is_large(each)) continue;
     replies_.emplace_back(each, next_reply_ticket_++);
-    reply_bytes_ += each.size();
+    reply_memory_.add(each.size());
   }
 }
 
 std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes) {
-  const auto bytes_max = sample_.limit / 16;
-  if (reply_bytes_ + batch_bytes >= bytes_max) release_delivered_replies();
-  const auto held = reply_bytes_ + batch_bytes;
-  if (held < bytes_max) return SIZE_MAX;
-  return std::max(reply_reserve_.room(user, bytes_max),
-                  held < 2 * bytes_max ? small_reply_bytes : tiny_reply_bytes);
+  const auto bytes_max = reply_memory_.limit();
+  const auto bound = reply_memory_.bound();
+  const bool is_ample = bytes_max == bound;
+  if (!is_ample || reply_memory_.bytes() + batch_bytes >= bytes_max) release_delivered_replies();
+  const auto held = reply_memory_.bytes() + batch_bytes;
+  if (is_ample && held < bytes_max) return SIZE_MAX;
+  return std::max({bytes_max - std::min(bytes_max, held), reply_reserve_.room(user, bytes_max),
+                   held < bytes_max + bound ? small_reply_bytes : tiny_reply_bytes});
 }
 
 void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
   if (bytes > small_reply_bytes) reply_reserve_.add(user, bytes, next_reply_ticket_);
-}
-
-std::shared_ptr<void> memory_limit::reserve_for_conversion(std::size_t bytes) {
-  if (*conversion_bytes_ + bytes > sample_.limit / 8) return nullptr;
-  *conversion_bytes_ += bytes;
-  return {conversion_bytes_.get(), [total = conversion_bytes_, bytes](void*) { *total -= bytes; }};
 }
 
 void memory_limit::release_delivered_replies() {
@@ -195,7 +195,7 @@ void memory_limit::release_delivered_replies() {
     const auto& [each, ticket] = tracked;
     if (each.is_shared()) return false;
     reply_reserve_.release(ticket, ticket);
-    reply_bytes_ -= each.size();
+    reply_memory_.remove(each.size());
     return true;
   });
 }

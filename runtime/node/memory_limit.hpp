@@ -2,21 +2,22 @@
 /// Admission control for memory: decides whether a node may execute a write that adds data.
 ///
 /// The limit applies to the resident memory of the process. Buffers for replication, snapshots and
-/// clients need memory at any time, so writes stop at the limit minus a headroom.
+/// clients need memory at any time, so writes stop at the limit minus a headroom. The buffers take
+/// what the records leave from the node's memory_account.
 ///
 /// A replica must apply every replicated write, because the replica could otherwise not reach the
 /// later deletes. Only the executing node can therefore protect a peer. Each heartbeat carries a
 /// memory_report, and the executing node rejects a write for which any replica lacks memory.
 ///
-/// status(), buffer_bytes() and request_bytes() are thread-safe. Call all other functions on the
-/// event loop.
+/// account(), status(), buffer_bytes() and request_bytes() are thread-safe. Call all other
+/// functions on the event loop.
 
 #include "messages/frame.hpp"
 #include "messages/ids.hpp"
+#include "runtime/node/memory_account.hpp"
 #include "runtime/node/user_reserve.hpp"
 #include "runtime/ports/memory_probe.hpp"
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -99,6 +100,8 @@ class memory_limit {
   /// See memory_probe::release_free_memory().
   void release_free_memory();
 
+  /// Returns the account of the buffers, whose size follows each measurement.
+  const std::shared_ptr<memory_account>& account() const { return account_; }
   /// Returns the result of the latest poll().
   memory_status status() const;
   /// Returns the bound for a buffer: `usual` bytes, but at most a sixteenth of the limit.
@@ -110,15 +113,12 @@ class memory_limit {
   /// Counts the large frames among `replies` until their receiver or the link has released them.
   void track_replies(const std::vector<frame>& replies);
   /// Returns the size of the largest reply that a handler may build for `user` now. `batch_bytes`
-  /// is the size of the replies that are not tracked yet. Once all replies together take a
-  /// sixteenth of the limit, the result is the user's room in a reserve.
+  /// is the size of the replies that are not tracked yet. Once all replies have reached their
+  /// limit in the account, the result is the user's room in a reserve.
   std::size_t reply_room(std::uint32_t user, std::size_t batch_bytes);
   /// Counts a reply against the reserve, until the frames of the next track_replies() are released.
   /// Call if reply_room() was less than SIZE_MAX.
   void use_reply_reserve(std::uint32_t user, std::size_t bytes);
-  /// Reserves `bytes` for a reply that waits for its conversion on another thread, until the result
-  /// is destroyed. Returns null if all reservations together would exceed an eighth of the limit.
-  std::shared_ptr<void> reserve_for_conversion(std::size_t bytes);
 
  private:
   struct peer_memory {
@@ -136,6 +136,7 @@ class memory_limit {
   const std::string node_;
   const std::shared_ptr<memory_probe> probe_;
   memory_sample sample_;
+  const std::shared_ptr<memory_account> account_ = std::make_shared<memory_account>(sample_.limit);
   std::int64_t set_aside_ = 0;
   std::uint64_t unmeasured_bytes_ = 0;  ///< The bytes of the writes since the latest measurement.
   std::vector<peer_memory> peers_;
@@ -143,9 +144,7 @@ class memory_limit {
   std::vector<std::pair<frame, std::uint64_t>> replies_;
   user_reserve reply_reserve_;
   std::uint64_t next_reply_ticket_ = 0;
-  std::size_t reply_bytes_ = 0;  ///< The total size of `replies_`.
-  std::shared_ptr<std::atomic<std::size_t>> conversion_bytes_ =
-      std::make_shared<std::atomic<std::size_t>>(0);
+  memory_claim reply_memory_{account_, memory_use::replies};  ///< The size of `replies_`.
   bool reported_exhausted_ = false;  ///< True if the operator's last message announced the limit.
   mutable std::mutex status_mutex_;
   memory_status status_;

@@ -72,7 +72,7 @@ void request_budget::check_message(const capnp::MessageBuilder& message, std::si
   check("changes and reply", is_reply ? change_bytes_ + bytes : bytes, limits_.bytes_max);
   if (is_reply && bytes > limits_.reply_room)
     stop(std::make_exception_ptr(overload_error{
-        "the replies that wait at this node have reached their limit, a sixteenth of memory_max: "
+        "the replies that wait at this node have reached their limit, which follows memory_max: "
         "ask for fewer large values at a time"}));
 }
 

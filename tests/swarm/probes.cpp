@@ -1,6 +1,7 @@
 #include "tests/swarm/probes.hpp"
 
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/memory_account.hpp"
 #include "tests/swarm/workload.hpp"
 
 #include "tests/support/record_counter.capnp.h"
@@ -204,11 +205,27 @@ std::string find_false_signal(deployment& cluster) {
   return {};
 }
 
+std::string find_overdraft(deployment& cluster) {
+  for (const auto& name : cluster.reachable())
+    if (memory_account_of(&*cluster.world().node(name).context())->overdraft_count() > 0)
+      return "the buffers of " + name + " have exceeded the memory account";
+  return {};
+}
+
 std::string find_leftover(deployment& cluster, duration limit) {
   std::vector<std::pair<std::string, std::weak_ptr<const backlog_gauge>>> occupied;
   for (const auto& name : cluster.reachable())
     for (const auto& each : cluster.world().node(name).context()->inspector->backlogs())
       occupied.emplace_back(name, each);
+  std::vector<backlog_registration> uses;
+  for (const auto& name : cluster.reachable())
+    for (std::size_t i = 0; i < memory_use_count; ++i) {
+      const auto use = static_cast<memory_use>(i);
+      const auto account = memory_account_of(&*cluster.world().node(name).context());
+      uses.push_back(std::make_shared<backlog_gauge>(backlog_gauge{
+          fmt::format("memory of {}", memory_use_name(use)), [=] { return account->held(use); }}));
+      occupied.emplace_back(name, uses.back());
+    }
   return cluster.await(
       [&]() -> std::string {
         std::erase_if(occupied, [](const auto& each) {

@@ -16,7 +16,9 @@ std::string find_background_work(deployment& cluster);
 /// Compares the verdict and /readyz with the outcomes of requests.
 std::string find_false_signal(deployment& cluster);
 /// Looks for a queue, budget or table that stays occupied for `limit`, or an ended actor that stays
-/// in memory for that long. See node_context::inspect_backlog().
+/// in memory for that long. See node_context::inspect_backlog(). Includes the memory account.
 std::string find_leftover(deployment& cluster, duration limit);
+/// Looks for a running node whose buffers have exceeded its memory account since its start.
+std::string find_overdraft(deployment& cluster);
 
 }  // namespace understudy::swarm

@@ -270,6 +270,7 @@ class trial {
     require("safety", audit_registers(record_, cluster_));
     require("safety", audit_jobs(record_, cluster_));
     require("safety", audit_leases(cluster_));
+    require("safety", find_overdraft(cluster_));
     require_soon(
         cluster_, "safety", [this] { return audit_watches(record_, cluster_); },
         2 * cluster_.config().timing.request_timeout);

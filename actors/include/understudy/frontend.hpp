@@ -13,7 +13,7 @@
 /// each request against the `user_directory`.
 ///
 /// A frontend holds at most `process_descriptor_budget().frontend_connections` connections, and
-/// fits its memory to `connection_budget_of()` the node. `user_shares` divides the connections
+/// counts its buffers with a `memory_claim` each. `user_shares` divides the connections
 /// among the users.
 ///
 /// The Redis frontend in apps/kv/frontend is a complete example. Link with `understudy::app`.
@@ -34,6 +34,7 @@
 #include "runtime/net/tls/tls_acceptor.hpp"      // IWYU pragma: export
 #include "runtime/net/tls/tls_channel.hpp"       // IWYU pragma: export
 #include "runtime/node/audit.hpp"                // IWYU pragma: export
+#include "runtime/node/memory_account.hpp"       // IWYU pragma: export
 #include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
 #include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
 #include "runtime/posix/socket.hpp"              // IWYU pragma: export

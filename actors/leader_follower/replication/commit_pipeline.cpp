@@ -24,6 +24,8 @@ constexpr duration entry_linger_interval = 2ms;
 /// leader does not set a new timer for each batch.
 constexpr duration entry_linger_max = 4ms;
 constexpr std::size_t entry_linger_bytes_max = 64u << 10;
+/// The leader holds a write in the log entry and in the uncommitted state.
+constexpr std::size_t uncommitted_copies = 2;
 
 /// Returns true if two entries are waiting for the local disk. With interval syncing and a small
 /// batch, one waiting entry suffices, because passing an entry to the disk thread then costs more
@@ -42,6 +44,14 @@ void send_pending_reply(leader_actor* self, const pending_reply& reply) {
 
 }  // namespace
 
+commit_pipeline::commit_pipeline(leader_actor* self)
+    : self_(self), memory_(&self->node(), memory_use::replication) {}
+
+void commit_pipeline::count_memory() {
+  const auto& batch = self_->state.batch;
+  memory_.set(uncommitted_copies * (backlog_bytes_ + (batch ? batch->bytes() : 0)));
+}
+
 void commit_pipeline::append(const entry_content& content) {
   const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content);
   self_->store().append(entry);
@@ -49,6 +59,7 @@ void commit_pipeline::append(const entry_content& content) {
   backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at});
   backlog_bytes_ += entry.bytes->size();
   linger_.bytes += entry.bytes->size();
+  count_memory();
 }
 
 void commit_pipeline::append_batch() {
@@ -145,6 +156,7 @@ void commit_pipeline::advance_commit() {
       backlog_bytes_ -= backlog_.front().bytes;
       backlog_.pop_front();
     }
+    count_memory();
     if (backlog_.empty() && !s.batch->empty()) schedule_flush();
   }
   s.conf_changes.on_commit();
@@ -198,8 +210,9 @@ batch_limits commit_pipeline::current_limits() const {
   const auto& limits = self_->group().limits;
   const auto& log = self_->log();
   const auto batch_bytes = self_->state.batch->bytes();
-  const auto pending_bytes = std::min(backlog_bytes_ + batch_bytes, limits.uncommitted_bytes);
-  return {.available_bytes = limits.uncommitted_bytes - pending_bytes,
+  const auto capacity = std::min(limits.uncommitted_bytes, memory_.limit() / uncommitted_copies);
+  return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
+          .withheld_bytes = limits.uncommitted_bytes - capacity,
           .entry_bytes = limits.entry_bytes,
           .request_bytes = limits.request_bytes,
           .reply_bytes = 2 * limits.frame_bytes,

@@ -18,12 +18,13 @@
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
+#include "runtime/node/memory_account.hpp"
 
 namespace understudy::raft {
 
 class commit_pipeline {
  public:
-  explicit commit_pipeline(leader_actor* self) : self_(self) {}
+  explicit commit_pipeline(leader_actor* self);
 
   /// Appends the batch of executed requests, which must not be empty, to the leader's log without
   /// sending the entry yet. The local disk write runs in parallel with replication (Raft thesis,
@@ -59,6 +60,9 @@ class commit_pipeline {
   /// Returns the limits for executing further requests, based on the size of the uncommitted log
   /// entries and the free disk space.
   batch_limits current_limits() const;
+  /// Reports the uncommitted entries and the open batch to the node's memory account. Call after
+  /// executing requests, so that the other partitions see the batch.
+  void count_memory();
   /// Returns true if no request waits to be appended, confirmed or answered.
   bool is_idle() const;
 
@@ -94,6 +98,7 @@ class commit_pipeline {
   linger_state linger_;
   std::deque<uncommitted_entry> backlog_;
   std::size_t backlog_bytes_ = 0;
+  memory_claim memory_;
   reply_queue replies_;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
   bool heartbeat_requested_ = false;

@@ -26,11 +26,12 @@ constexpr const char* backlog_full_text =
 /// Returns true if a write of `bytes` needs the reserve of a backlog that holds
 /// `backlog_bytes_max`. Every write waits for the commit of all earlier ones, so large writes may
 /// fill only a quarter of the backlog. Small writes are bounded for the sake of memory alone, and
-/// may fill all of it.
+/// may fill all of it. The last write may overshoot, unless memory is scarce.
 bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
                            std::size_t backlog_bytes_max) {
   constexpr std::size_t small_write_bytes_max = 64u << 10;
   constexpr std::size_t large_share_bytes_min = 4u << 20;
+  if (limits.withheld_bytes > 0 && bytes > limits.available_bytes) return true;
   const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
   return limits.is_overloaded() || (bytes > small_write_bytes_max &&
                                     limits.available_bytes + large_share <= backlog_bytes_max);
@@ -286,8 +287,9 @@ request_batch::reply_type request_batch::run_handler(session_id session,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
-  if (needs_backlog_reserve(total_bytes, limits, group_.limits.uncommitted_bytes) &&
-      !use_backlog_reserve(request.getUser(), total_bytes, next_index))
+  const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
+  if (needs_backlog_reserve(total_bytes, limits, backlog_bytes_max) &&
+      !use_backlog_reserve(request.getUser(), total_bytes, backlog_bytes_max, next_index))
     return reject(session, sequence, {message::Reason::OVERLOADED, backlog_full_text});
   if (!view.has_changes()) coverage_mark(coverage_point::no_op_outcome_logged);
   const auto changes = add_changes(view.take_changes(), next_index);
@@ -305,11 +307,11 @@ request_batch::reply_type request_batch::run_handler(session_id session,
 }
 
 bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
-                                        log_index next_index) {
+                                        std::size_t backlog_bytes_max, log_index next_index) {
   constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
   backlog_reserve_.release(0, uncommitted_.commit().value);
   bytes += overhead_bytes;
-  if (bytes > backlog_reserve_.room(user, group_.limits.uncommitted_bytes)) return false;
+  if (bytes > backlog_reserve_.room(user, backlog_bytes_max)) return false;
   backlog_reserve_.add(user, bytes, next_index.value);
   return true;
 }

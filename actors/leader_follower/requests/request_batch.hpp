@@ -29,6 +29,8 @@ struct batch_limits {
   /// Bytes of changes that the leader may still accept before more entries commit. At 0, writes
   /// must fit into their user's part of a reserve (user_reserve.hpp).
   std::size_t available_bytes = 64u << 20;
+  /// The part of group_limits::uncommitted_bytes for which the memory account has no room.
+  std::size_t withheld_bytes = 0;
   /// Size in bytes at which the leader finishes the log entry being built and starts the next.
   std::size_t entry_bytes = 16u << 20;
   std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.
@@ -102,7 +104,8 @@ class request_batch {
                                                   log_index next_index);
   /// Returns true if a write of `bytes` fits into the reserve, and counts the write until its
   /// commit.
-  bool use_backlog_reserve(std::uint32_t user, std::size_t bytes, log_index next_index);
+  bool use_backlog_reserve(std::uint32_t user, std::size_t bytes, std::size_t backlog_bytes_max,
+                           log_index next_index);
   std::size_t outcome_count() const;
   std::int64_t now_ms() { return uncommitted_.clock().now_ms(*node_.ports.clock, *node_.clocks); }
 

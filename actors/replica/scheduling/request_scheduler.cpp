@@ -4,7 +4,6 @@
 
 #include "actors/replica/transfer_time.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/node/memory_limit.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -27,7 +26,6 @@ constexpr duration crossing_retry_window = 100ms;
 /// The total wait that a request of a closed connection is allowed. The client may have closed only
 /// its sending side, or may want no reply, so a node that keeps up must execute the request.
 constexpr duration wait_after_disconnect = 200ms;
-constexpr std::size_t waiting_batch_bytes_max = 64u << 20;
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
 
@@ -132,8 +130,7 @@ bool is_same_run(message::Request::Reader a, message::Request::Reader b) {
 }  // namespace
 
 request_scheduler::request_scheduler(const node_context& node)
-    : backlog_(node.inspect_backlog("bytes in the request scheduler",
-                                    [this] { return waiting_bytes_; })) {}
+    : memory_(&node, memory_use::waiting_requests) {}
 
 // -- Arrival
 
@@ -208,12 +205,11 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
   const auto& node = batch->owner->actor_->node();
   const auto requests = header.getRequests();
   const auto bytes = batch->encoded.size();
-  const auto bytes_max =
-      node.memory ? node.memory->buffer_bytes(waiting_batch_bytes_max) : waiting_batch_bytes_max;
-  const auto reserve = bytes <= small_batch_bytes_max ? bytes_max / 4 : 0;
-  const bool is_full = waiting_bytes_ >= bytes_max + reserve;
+  const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
+  // The metadata group has no memory limit, so that an operator's command always finds room.
+  const bool is_full = node.memory && memory_.bytes() >= memory_.limit() + reserve;
   const duration standing_wait_max = node.timing.request_timeout / 10;
-  waiting_bytes_ += bytes;
+  memory_.add(bytes);
   batch->waiting_count = requests.size() - position;
   batch->updated_at = now;
   if (batch->waiting_count == 0) return release(*batch, 0, now);
@@ -378,7 +374,7 @@ void request_scheduler::cancel(node_id origin, std::uint64_t caller, time_point 
 }
 
 void request_scheduler::flush(request_queue& owner) {
-  if (waiting_bytes_ == 0) return;
+  if (memory_.bytes() == 0) return;
   auto runs = extract_if([&](const request_run& run) { return run.batch->owner == &owner; });
   std::ranges::sort(runs, {}, [](const request_run& run) {
     return std::pair{run.batch->number, run.begin};
@@ -418,7 +414,7 @@ std::vector<request_run> request_scheduler::extract_if(
 void request_scheduler::release(scheduled_batch& batch, std::size_t count, time_point now) {
   batch.waiting_count -= count;
   if (batch.waiting_count > 0) return;
-  waiting_bytes_ -= std::exchange(batch.encoded, {}).size();
+  memory_.remove(std::exchange(batch.encoded, {}).size());
   batch.execute = nullptr;
   batch.updated_at = now;
 }

@@ -24,7 +24,7 @@
 
 #include "actors/replica/scheduling/fair_queue.hpp"
 #include "actors/replica/scheduling/request_queue.hpp"
-#include "runtime/node/inspection.hpp"
+#include "runtime/node/memory_account.hpp"
 
 #include <map>
 #include <memory>
@@ -102,7 +102,7 @@ class request_scheduler {
   /// and whose retries would otherwise take the CPU from the admitted requests.
   std::vector<request_run> delayed_;
   std::map<batch_key, std::shared_ptr<scheduled_batch>> batches_;  ///< By last request.
-  std::size_t waiting_bytes_ = 0;  ///< The size of the frames that have waiting requests.
+  memory_claim memory_;  ///< The size of the frames that have waiting requests.
   std::uint64_t batch_count_ = 0;
 
   /// The handler time that no pause has made up for yet (a leaky bucket), as of `debt_at_`.
@@ -113,7 +113,6 @@ class request_scheduler {
   time_point next_sweep_at_;
   request_queue* turn_owner_ = nullptr;  ///< The receiver of the next turn's task, if any.
   std::uint64_t turn_number_ = 0;        ///< Invalidates the earlier tasks.
-  backlog_registration backlog_;
 };
 
 }  // namespace understudy

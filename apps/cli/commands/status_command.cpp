@@ -113,13 +113,22 @@ void add_rows(table& rows, const cluster_config& config, cluster_status::Reader 
   }
 }
 
+/// Lists the holders of at least 1 MiB, as in " (records 140, replies 3)".
+std::string memory_holders_text(message::NodeStatus::Usage::Reader memory) {
+  std::vector<std::string> holders;
+  for (auto each : memory.getHolders())
+    if (const auto mebibytes = each.getBytes() >> 20)
+      holders.push_back(fmt::format("{} {}", each.getName().cStr(), mebibytes));
+  return holders.empty() ? "" : fmt::format(" ({})", fmt::join(holders, ", "));
+}
+
 /// Prints the memory use of all nodes in one line.
 void print_memory(cluster_status::Reader cluster) {
   std::vector<std::string> uses;
   for (auto node : cluster.getNodes())
     if (const auto memory = node.getStatus().getMemory(); memory.getLimit() > 0)
-      uses.push_back(fmt::format("{} {} of {}", node.getNode().cStr(), memory.getUsed() >> 20,
-                                 mebibytes_text(memory.getLimit())));
+      uses.push_back(fmt::format("{} {} of {}{}", node.getNode().cStr(), memory.getUsed() >> 20,
+                                 mebibytes_text(memory.getLimit()), memory_holders_text(memory)));
   if (!uses.empty()) print_line("memory: {}", fmt::join(uses, ", "));
 }
 

@@ -130,10 +130,33 @@ class app_assembly final : public node_assembly {
     const auto sharing_nodes = is_in_cluster_command ? config_.nodes.size() : process_nodes;
     const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes) /
                        options_.processes;
+    if (auto fits = check_replicas_fit(limit); !fits) return fits;
     options.memory = std::make_shared<memory_limit>(
         local_.name,
         embedding ? make_record_memory_probe(limit) : make_live_memory_probe(limit, process_nodes));
     return done{};
+  }
+
+  /// Fails if the replicas that the configuration gives this node need more than `limit` bytes.
+  status check_replicas_fit(std::uint64_t limit) const {
+    const auto nodes = config_.nodes.size();
+    std::size_t count = 0;
+    for (const auto& each : application_.services) {
+      const auto* settings = config_.find_service(each.name());
+      if (settings == nullptr || settings->replication == replication_pattern::none) continue;
+      if (settings->replicas == 0)
+        count += settings->partitions;
+      else if (!config_.existing)  // The planner gives a joining node only what fits.
+        count += settings->partitions * std::min<std::size_t>(settings->replicas, nodes) / nodes;
+    }
+    const auto needed = rules::memory_limit_min(count);
+    if (count == 0 || local_.is_witness || limit >= needed) return done{};
+    return failure{
+        errc::invalid_config,
+        fmt::format(
+            "the {} partitions of node {} need {} of memory before any record, and the "
+            "node has {}; raise memory_max or the container's limit, or use fewer partitions",
+            count, local_.name, mebibytes_text(needed), mebibytes_text(limit))};
   }
 
   const app application_;

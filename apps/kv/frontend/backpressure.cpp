@@ -30,7 +30,10 @@ backpressure::backpressure(broker_context& context, client_table& clients,
       batcher_(batcher),
       server_(server),
       options_(options),
-      partitions_(partitions) {}
+      partitions_(partitions),
+      idle_memory_(context.local_node().get(), understudy::memory_use::connections),
+      buffer_memory_(context.local_node().get(), understudy::memory_use::frontend_buffers),
+      login_memory_(context.local_node().get(), understudy::memory_use::frontend_logins) {}
 
 bool backpressure::admit(redis_client& client, bool draining) {
   if ((!draining && poll_loading()) || waits_for_window(client) ||
@@ -93,22 +96,39 @@ bool backpressure::may_read(const redis_client& client) const {
 }
 
 void backpressure::account(redis_client& client) {
-  release(client);
-  if (client.is_evicted) return;
+  if (client.is_evicted) return release(client);
   const auto bytes = client.protocol.allocated_bytes() + client.socket.allocated_bytes() +
                      (client.scan ? client.scan->bytes() : 0);
   const auto& state = client.protocol.client_session();
+  const auto idle = idle_client_bytes(client.socket.tls() != nullptr);
   if (state.share || !server_.requires_login(state))
-    client.buffer_bytes = bytes;
+    set_memory(client, idle, bytes, 0);
   else
-    client.bytes_before_login = bytes + idle_client_bytes(client.socket.tls() != nullptr);
-  server_.buffer_bytes += client.buffer_bytes;
-  bytes_before_login_ += client.bytes_before_login;
+    set_memory(client, 0, 0, idle + bytes);
 }
 
 void backpressure::release(redis_client& client) {
-  server_.buffer_bytes -= std::exchange(client.buffer_bytes, 0);
-  bytes_before_login_ -= std::exchange(client.bytes_before_login, 0);
+  set_memory(client, 0, 0, 0);
+}
+
+void backpressure::set_memory(redis_client& client, std::size_t idle, std::size_t buffers,
+                              std::size_t before_login) {
+  const auto replace = [](understudy::memory_claim& total, std::size_t& part, std::size_t bytes) {
+    if (part != bytes) total.set(total.bytes() - std::exchange(part, bytes) + bytes);
+  };
+  replace(idle_memory_, client.idle_bytes, idle);
+  replace(buffer_memory_, client.buffer_bytes, buffers);
+  replace(login_memory_, client.bytes_before_login, before_login);
+  server_.buffer_bytes = buffer_memory_.bytes();
+}
+
+std::size_t backpressure::buffer_bytes_max() const {
+  return std::min(options_.buffer_bytes_max, buffer_memory_.limit());
+}
+
+std::size_t backpressure::share_max() const {
+  return understudy::user_connections_max(
+      idle_memory_.account(), idle_client_bytes(context_.local_node()->certificates != nullptr));
 }
 
 void backpressure::throttle(redis_client& client) {

@@ -33,13 +33,17 @@ class backpressure {
   /// Stops reading from the client if the remaining input has to wait.
   void on_input_processed(redis_client& client);
 
-  /// Updates the totals `server.buffer_bytes` and bytes_before_login() with the memory that
+  /// Updates `server.buffer_bytes` and the node's memory account with the memory that
   /// `client` holds now.
   void account(redis_client& client);
   /// Removes `client` from the totals.
   void release(redis_client& client);
   /// Returns the memory of the clients that must still log in.
-  std::size_t bytes_before_login() const { return bytes_before_login_; }
+  const understudy::memory_claim& login_memory() const { return login_memory_; }
+  /// Returns the current limit on `server.buffer_bytes`.
+  std::size_t buffer_bytes_max() const;
+  /// Returns the number of connections that the memory account allows one user now.
+  std::size_t share_max() const;
 
   /// Returns true if memory is too scarce to read from clients that do not read their replies, and
   /// `client` holds a significant amount of input.
@@ -49,7 +53,9 @@ class backpressure {
   bool poll_loading();
   bool waits_for_window(const redis_client& client) const;
   bool may_read(const redis_client& client) const;
-  bool is_memory_scarce() const { return server_.buffer_bytes > options_.buffer_bytes_max / 2; }
+  bool is_memory_scarce() const { return server_.buffer_bytes > buffer_bytes_max() / 2; }
+  void set_memory(redis_client& client, std::size_t idle, std::size_t buffers,
+                  std::size_t before_login);
   void throttle(redis_client& client);
   void schedule_poll();
   bool try_unthrottle(redis_client& client);
@@ -64,7 +70,9 @@ class backpressure {
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
   bool poll_scheduled_ = false;
-  std::size_t bytes_before_login_ = 0;
+  understudy::memory_claim idle_memory_;
+  understudy::memory_claim buffer_memory_;
+  understudy::memory_claim login_memory_;
 };
 
 }  // namespace kv

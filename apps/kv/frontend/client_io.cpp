@@ -102,7 +102,10 @@ void client_io::on_established(understudy::tls_connection& accepted) {
 
 /// Returns false if the node cannot take another client.
 bool client_io::make_room() {
-  if (server_.clients < options_.clients_max) return true;
+  // Without users, all clients together count as one user.
+  if (server_.clients < options_.clients_max &&
+      (server_.users || server_.clients < backpressure_.share_max()))
+    return true;
   if (auto* idle = take_oldest_without_login()) {
     evict(*idle, "the client has not logged in, and a new client needs the connection");
     return true;
@@ -127,7 +130,7 @@ redis_client& client_io::add(caf::io::connection_handle handle,
   auto& state = client.protocol.client_session();
   // After a refusal, the client's first command gets the error.
   if (const auto* rights = state.login.user.empty() ? nullptr : server_.users->find(state.login))
-    if (auto acquired = shares_.acquire(rights->name, rights->role))
+    if (auto acquired = shares_.acquire(rights->name, rights->role, backpressure_.share_max()))
       state.share = std::move(*acquired);
   if (server_.users && !state.share) awaiting_login_.push_back(client.id);
   ++server_.clients;
@@ -139,7 +142,8 @@ redis_client& client_io::add(caf::io::connection_handle handle,
 /// Implements server_info::claim_share.
 std::string client_io::claim_share(session& client, const understudy::login& login) {
   if (client.has_share_of(login.user)) return {};
-  auto acquired = shares_.acquire(login.user, server_.users->find(login)->role);
+  auto acquired =
+      shares_.acquire(login.user, server_.users->find(login)->role, backpressure_.share_max());
   if (acquired) {
     client.share = std::move(*acquired);
     return {};
@@ -181,12 +185,12 @@ void client_io::on_data(const caf::io::new_data_msg& message) {
 
 /// May remove any client. `reading` is the client whose read buffer CAF is using, or null.
 void client_io::enforce_memory_budgets(const redis_client* reading) {
-  if (server_.buffer_bytes > options_.buffer_bytes_max) evict_largest_holders(reading);
-  while (backpressure_.bytes_before_login() > options_.before_login_bytes_max) {
+  if (server_.buffer_bytes > backpressure_.buffer_bytes_max()) evict_largest_holders(reading);
+  while (backpressure_.login_memory().is_exceeded()) {
     auto* oldest = take_oldest_without_login();
     if (oldest == nullptr) return;
     evict_for_memory(*oldest, "the connections without a login exceed " +
-                                  understudy::mebibytes_text(options_.before_login_bytes_max) +
+                                  understudy::mebibytes_text(backpressure_.login_memory().limit()) +
                                   "; log in directly after connecting");
   }
 }
@@ -203,11 +207,11 @@ void client_io::evict_largest_holders(const redis_client* reading) {
     backpressure_.account(client);
     holders.push_back({client.protocol.client_session().login.user, client.buffer_bytes});
   }
+  const auto limit = backpressure_.buffer_bytes_max();
   const auto reason =
-      "the buffers of this node's clients exceed " +
-      understudy::mebibytes_text(options_.buffer_bytes_max) +
+      "the buffers of this node's clients exceed " + understudy::mebibytes_text(limit) +
       ", and this connection holds the most; send less at once, or raise memory_max";
-  for (const auto position : understudy::select_largest_holders(holders, options_.buffer_bytes_max))
+  for (const auto position : understudy::select_largest_holders(holders, limit))
     evict_for_memory(*clients_.find(ids[position]), reason);
 }
 
@@ -388,6 +392,7 @@ void client_io::schedule_tick() {
       return client == nullptr || client->protocol.client_session().share;
     });
     for (const auto id : clients_.detached_ids()) tick_detached(*clients_.find(id));
+    enforce_memory_budgets();  // The account may have shrunk.
     update_statistics();
     schedule_tick();
   });

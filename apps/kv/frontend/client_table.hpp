@@ -47,7 +47,8 @@ struct redis_client {
   std::int64_t tls_overhead_bytes = 0;
   // backpressure
   bool throttled = false;
-  /// The memory that counts against each of the two budgets. At most one of the numbers is not 0.
+  /// The client's part of each memory claim. Before a login, only the last number is not 0.
+  std::size_t idle_bytes = 0;
   std::size_t buffer_bytes = 0;
   std::size_t bytes_before_login = 0;
   // redis_broker

@@ -26,12 +26,12 @@ void limit_to_open_files(redis_options& options, bool uses_tls) {
 }
 
 void limit_to_memory(redis_options& options, const understudy::node_context& node) {
-  const auto budget = understudy::connection_budget_of(&node);
-  options.buffer_bytes_max = std::min(options.buffer_bytes_max, budget.buffer_bytes);
-  options.before_login_bytes_max =
-      std::min(options.before_login_bytes_max, budget.before_login_bytes);
-  options.clients_max = std::min(
-      options.clients_max, budget.idle_bytes / idle_client_bytes(node.certificates != nullptr));
+  using enum understudy::memory_use;
+  const auto account = understudy::memory_account_of(&node);
+  options.buffer_bytes_max = std::min(options.buffer_bytes_max, account->bound(frontend_buffers));
+  options.clients_max =
+      std::min(options.clients_max,
+               account->bound(connections) / idle_client_bytes(node.certificates != nullptr));
 }
 
 understudy::result<caf::actor> start_frontend(redis_options options, caf::actor_system& system,

@@ -18,11 +18,8 @@ struct redis_options {
   /// Bounds the memory of all clients together: input, transactions, watched keys and replies.
   /// Above half of the bound, the frontend stops reading from clients that do not read their
   /// replies, and disconnects them after ten seconds. Above the bound, the frontend disconnects the
-  /// largest holders at once. The node's memory limit may lower this bound and the next.
+  /// largest holders at once. The node's memory account may lower this bound.
   std::size_t buffer_bytes_max = 1u << 30;
-  /// Bounds the memory of the clients that must still log in. Above the bound, the frontend
-  /// disconnects the oldest of these clients.
-  std::size_t before_login_bytes_max = 128u << 20;
   /// The limit on requests in flight to the kv service. Above the limit, the frontend stops reading
   /// from clients until the number has fallen to half the limit.
   std::size_t in_flight_max = 50'000;

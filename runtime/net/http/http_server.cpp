@@ -55,11 +55,6 @@ struct http_settings {
     return cors_headers(request, node->settings->current()->parsed.http_origins);
   }
   bool uses_tls() const { return node && node->certificates; }
-  /// Returns the bound on the request bodies that are being read or wait for a response.
-  std::size_t body_bytes_max() const {
-    constexpr std::size_t usual = 64u << 20;
-    return node && node->memory ? node->memory->buffer_bytes(usual) : usual;
-  }
 };
 
 /// Returns the rejection of a request that exceeds a limit.
@@ -243,6 +238,8 @@ class http_connection_table {
                     (settings.uses_tls() ? (16u << 10) + tls_channel::open_memory_bytes : 0)) {}
 
   handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
+    // Without users, no share bounds the connections, so a new one displaces an idle one.
+    if (state == reading && count(reading) > share_max()) close_reading(1);
     const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
     update(added, state, 0);
     count_input(added, 0);
@@ -256,17 +253,17 @@ class http_connection_table {
     // The filter and KJ each copy the headers, of at most 16 KiB, into a buffer that doubles.
     auto& held = connection->bytes_before_login;
     const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
-    bytes_before_login_ += grown - std::exchange(held, grown);
-    while (bytes_before_login_ > budget_.before_login_bytes)
-      evict(entries_[unauthenticated].begin(), "the connections without a login",
-            budget_.before_login_bytes);
+    login_memory_.add(grown - std::exchange(held, grown));
+    for (const auto limit = login_memory_.limit(); login_memory_.bytes() > limit;)
+      evict(entries_[unauthenticated].begin(), "the connections without a login", limit);
   }
 
   /// Counts `connection` against the share of the user `name`: of the streams if `is_stream` is
   /// true, and otherwise of the connections. Returns the response if the share is used up.
   std::optional<http_response> claim_share(handle connection, const std::string& name,
                                            user_role role, bool is_stream) {
-    auto acquired = (is_stream ? stream_shares_ : connection_shares_).acquire(name, role);
+    auto acquired =
+        (is_stream ? stream_shares_ : connection_shares_).acquire(name, role, share_max());
     if (!acquired) return overloaded_response(acquired.error().text);
     connection->share = std::move(*acquired);
     return std::nullopt;
@@ -280,16 +277,16 @@ class http_connection_table {
   /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
   void update(handle connection, phase state, std::size_t bytes) {
     const bool is_output = state == responding || state == streaming;
+    const auto output_limit = output_memory_.limit();
     // One response of any size fits, because the handler has already allocated the memory.
-    move(connection, state, is_output ? std::min(bytes, budget_.buffer_bytes / 4 * 3) : bytes);
-    if (bytes_[responding] + bytes_[streaming] > budget_.buffer_bytes) evict_largest_outputs();
+    move(connection, state, is_output ? std::min(bytes, output_limit / 4 * 3) : bytes);
+    if (output_memory_.bytes() > output_limit) evict_largest_outputs(output_limit);
     if (size() > connections_max_ && count(unauthenticated) > connections_max_ / 4)
       close(entries_[unauthenticated].begin());
     for (const auto candidates : {reading, unauthenticated, responding})
       for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
         const bool too_many = size() > connections_max_;
-        if (!too_many && (candidates != reading || bytes_[reading] + bytes_[waiting] <= bytes_max))
-          return;
+        if (!too_many && (candidates != reading || body_memory_.bytes() <= bytes_max)) return;
         const auto oldest = at++;
         if (oldest != connection && (too_many || oldest->bytes > 0)) close(oldest);
       }
@@ -303,9 +300,17 @@ class http_connection_table {
 
   /// Returns the number of waiting requests at which `request` is rejected. Service requests leave
   /// room for probes, and for the requests with which an operator finds the cause.
-  std::size_t waiting_max(const http_request& request) const {
+  std::size_t waiting_max(handle connection, const http_request& request) const {
+    if (!is_service_request(request)) return connections_max_;
     const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
-    return connections_max_ - (is_service_request(request) ? reserve : 0);
+    return fit_to_account(connection, connections_max_ - reserve);
+  }
+
+  /// Returns the limit on all bodies that applies to `request`. Operators get up to twice as much,
+  /// so that clients cannot hold up a restore.
+  std::size_t body_bytes_max(const http_request& request) const {
+    const auto reserve = std::min(body_memory_.bound(), 4 * account_->guaranteed());
+    return body_memory_.limit() + (is_service_request(request) ? 0 : reserve);
   }
 
   /// Returns true if `connection` may keep the part of a body that it has read. Each body must
@@ -314,9 +319,7 @@ class http_connection_table {
   /// then the uploads of a user who holds more than the user of `connection`.
   bool make_room_for_body(handle connection, std::size_t limit, kj::TimePoint stale_at) {
     constexpr std::size_t small_body_bytes_max = 4u << 10;
-    const auto fits = [&] {
-      return bytes_[reading] + bytes_[waiting] + connection->bytes <= limit;
-    };
+    const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
     if (connection->bytes <= small_body_bytes_max) return true;
     for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
       if (const auto other = at++;
@@ -327,7 +330,9 @@ class http_connection_table {
     return true;
   }
 
-  std::size_t streams_max() const { return streams_max_; }
+  std::size_t streams_max(handle connection) const {
+    return fit_to_account(connection, streams_max_);
+  }
 
   std::size_t count(phase state) const { return entries_[state].size(); }
   /// Returns the number of open connections, without the streams.
@@ -339,14 +344,23 @@ class http_connection_table {
  private:
   static constexpr std::size_t bytes_max = 128u << 20;
 
+  std::size_t share_max() const { return user_connections_max(*account_, idle_bytes_); }
+  /// Applies share_max() to `usual` connections if the node has no users, and thus no shares.
+  std::size_t fit_to_account(handle connection, std::size_t usual) const {
+    return connection->share ? usual : std::min(usual, share_max());
+  }
+
   void move(handle connection, phase state, std::size_t bytes) {
     if (connection->state == closed) return;
     if (state != unauthenticated)
-      bytes_before_login_ -= std::exchange(connection->bytes_before_login, 0);
+      login_memory_.remove(std::exchange(connection->bytes_before_login, 0));
     bytes_[connection->state] -= std::exchange(connection->bytes, bytes);
     bytes_[state] += bytes;
     auto& previous = entries_[std::exchange(connection->state, state)];
     entries_[state].splice(entries_[state].end(), previous, connection);
+    idle_memory_.set((size() - count(unauthenticated) + count(streaming)) * idle_bytes_);
+    body_memory_.set(bytes_[reading] + bytes_[waiting]);
+    output_memory_.set(bytes_[responding] + bytes_[streaming]);
   }
 
   void close(handle connection) {
@@ -385,7 +399,7 @@ class http_connection_table {
     return true;
   }
 
-  void evict_largest_outputs() {
+  void evict_largest_outputs(std::size_t limit) {
     std::vector<handle> connections;
     std::vector<memory_holder> holders;
     for (const auto state : {responding, streaming})
@@ -393,19 +407,22 @@ class http_connection_table {
         connections.push_back(at);
         holders.push_back({user_of(*at), at->bytes});
       }
-    for (const auto position : select_largest_holders(holders, budget_.buffer_bytes))
-      evict(connections[position], "the unsent responses", budget_.buffer_bytes);
+    for (const auto position : select_largest_holders(holders, limit))
+      evict(connections[position], "the unsent responses", limit);
   }
 
   const node_context* const node_;  ///< May be null.
-  const connection_budget budget_ = connection_budget_of(node_);
+  const std::shared_ptr<memory_account> account_ = memory_account_of(node_);
+  memory_claim idle_memory_{account_, memory_use::connections};
+  memory_claim login_memory_{account_, memory_use::http_logins};
+  memory_claim body_memory_{account_, memory_use::http_bodies};
+  memory_claim output_memory_{account_, memory_use::http_responses};
   const std::size_t idle_bytes_;  ///< The memory of one connection without input and output.
   const std::size_t connections_max_ = process_descriptor_budget().http_connections;
   const std::size_t streams_max_ =
-      std::min(process_descriptor_budget().http_streams, budget_.idle_bytes / idle_bytes_);
+      std::min(process_descriptor_budget().http_streams, idle_memory_.bound() / idle_bytes_);
   user_shares connection_shares_{connections_max_, "HTTP connections"};
   user_shares stream_shares_{streams_max_, "watches"};
-  std::size_t bytes_before_login_ = 0;
   log_limiter logged_;
   std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
   std::array<std::size_t, 6> bytes_{};       ///< By phase.
@@ -638,9 +655,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
         });
   }
 
-  /// Operators may use twice the bound, so that clients cannot hold up a restore.
   void discard_body_if_too_large() {
-    const auto limit = settings_.body_bytes_max() * (is_service_request(request_) ? 1 : 2);
+    const auto limit = table_.body_bytes_max(request_);
     const auto stale_at = timer_.now() - to_kj_duration(settings_.timeouts.progress);
     if (table_.make_room_for_body(entry_, limit, stale_at)) return;
     is_body_discarded_ = true;
@@ -656,9 +672,10 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (is_body_discarded_)
       return reply.send(
           overloaded_response("the request bodies at this node have reached their limit of " +
-                              std::to_string(settings_.body_bytes_max() >> 20) +
+                              std::to_string(table_.body_bytes_max(request) >> 20) +
                               " MiB; retry later, or raise memory_max"));
-    if (const auto limit = table_.waiting_max(request); table_.count(table_.waiting) >= limit)
+    if (const auto limit = table_.waiting_max(entry_, request);
+        table_.count(table_.waiting) >= limit)
       return reply.send(overloaded_response("this node has reached its limit of " +
                                             std::to_string(limit) +
                                             " pending requests; retry later"));
@@ -713,7 +730,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     if (entry_->state != table_.waiting ||
         table_.count(table_.waiting) <= table_.connections_max() / 4)
       return true;
-    if (table_.count(table_.streaming) >= table_.streams_max()) return false;
+    if (table_.count(table_.streaming) >= table_.streams_max(entry_)) return false;
     if (const auto user = entry_->share; user && table_.claim_share(entry_, *user, role_, true))
       return false;
     table_.update(entry_, table_.streaming, 0);
@@ -757,10 +774,10 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   }
 
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
-    if (table_.count(table_.streaming) >= table_.streams_max())
+    if (table_.count(table_.streaming) >= table_.streams_max(entry_))
       return channel_.fail(
           for_client(http_error(503, "this node has reached its limit of " +
-                                         std::to_string(table_.streams_max()) + " watches")));
+                                         std::to_string(table_.streams_max(entry_)) + " watches")));
     if (const auto user = entry_->share)
       if (auto refusal = table_.claim_share(entry_, *user, role_, true))
         return channel_.fail(for_client(std::move(*refusal)));

@@ -13,11 +13,11 @@
 /// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or as
 ///   many as fit into their share of the descriptors and the memory. Further streams get status
 ///   503.
-/// - Unsent responses and streams share connection_budget::buffer_bytes. Beyond that budget, the
+/// - Unsent responses and streams share memory_use::http_responses. Beyond its limit, the
 ///   server closes the largest holders.
 /// - Service requests that wait for a handler may use all but a 64th of the connections. Further
 ///   service requests get status 503, so that probes and operators always have room.
-/// - Bodies above 4 KiB share 64 MiB, or a sixteenth of the memory limit, from their first byte
+/// - Bodies above 4 KiB share the limit of memory_use::http_bodies, from their first byte
 ///   until the response. The server discards a body that does not fit, and responds with status
 ///   503.
 ///
@@ -28,7 +28,7 @@
 /// users, the server authenticates each request before reading the body, and responds with status
 /// 401 if the client has no rights at all. The handler authorizes the request. At the limit on
 /// connections, connections without a login can displace other connections only up to a quarter of
-/// the limit, and they share connection_budget::before_login_bytes. Each user has a share of the
+/// the limit, and they share memory_use::http_logins. Each user has a share of the
 /// connections and of the streams (user_shares), and gets status 503 beyond that share.
 ///
 /// To block requests that another web site sends through an operator's browser, the server responds

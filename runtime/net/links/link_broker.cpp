@@ -4,7 +4,6 @@
 
 #include "runtime/caf/counted_broker.hpp"
 #include "runtime/cluster/node_status.hpp"
-#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/node/controller_client.hpp"
 
@@ -28,13 +27,10 @@ connection_handle handle_of(const link_connection& connection) {
   return connection_handle::from_int(connection.descriptor);
 }
 
-/// Returns the number of connections before their Hello that fit into the descriptors and the
-/// memory. Each connection has a read buffer, and as much input may wait for the handshake budget.
-std::size_t unauthenticated_links_max(const node_context& node) {
-  const auto bytes_each =
-      2 * read_bytes_max + (node.certificates ? tls_channel::handshake_memory_bytes : 0);
-  return std::min(process_descriptor_budget().unauthenticated_links,
-                  connection_budget_of(&node).before_login_bytes / bytes_each);
+/// Returns the memory of a connection before its Hello. The connection has a read buffer, and as
+/// much input may wait for the handshake budget.
+std::size_t unauthenticated_link_bytes(const node_context& node) {
+  return 2 * read_bytes_max + (node.certificates ? tls_channel::handshake_memory_bytes : 0);
 }
 
 /// Returns the name of the dialed peer, or an empty name for an inbound connection.
@@ -52,7 +48,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       joins_(std::in_place, node_, *setup_->threads),
       seeds_(setup_->cluster.seeds, setup_->address, *setup_->threads),
       admission_(std::in_place, node_, directory_),
-      unauthenticated_(unauthenticated_links_max(*node_)) {
+      handshake_memory_(node_.get(), memory_use::peer_handshakes) {
   limits_.bytes_max = setup_->cluster.link.max_frame;
 }
 
@@ -129,10 +125,15 @@ void link_broker::on_accepted(connection_handle handle) {
     connection->tls.emplace(node_->certificates->current(),
                             client_certificate::required_unless_joining);
   add_connection(connection);
+  const auto fitting =
+      std::max<std::size_t>(handshake_memory_.limit() / unauthenticated_link_bytes(*node_), 1);
+  unauthenticated_.set_capacity(
+      std::min(fitting, process_descriptor_budget().unauthenticated_links));
   if (const auto evicted = unauthenticated_.add(handle.id(), host_of(connection->remote_address))) {
     admission_->count_rejection();
     disconnect(find_connection(*evicted));
   }
+  handshake_memory_.set(unauthenticated_.size() * unauthenticated_link_bytes(*node_));
 }
 
 link_connection_ptr link_broker::make_connection(int descriptor, link_peer* dialed) {
@@ -284,6 +285,7 @@ void link_broker::on_closed(const link_connection_ptr& connection) {
     on_handshake_failed(*connection);
   } else {
     unauthenticated_.remove(connection->descriptor);
+    handshake_memory_.set(unauthenticated_.size() * unauthenticated_link_bytes(*node_));
   }
 }
 
@@ -410,6 +412,7 @@ void link_broker::on_handshake_failed(const link_connection& connection) {
 void link_broker::establish(const link_connection_ptr& connection, link_peer& other,
                             const hello& received) {
   unauthenticated_.remove(connection->descriptor);
+  handshake_memory_.set(unauthenticated_.size() * unauthenticated_link_bytes(*node_));
   setup_->heartbeat->on_link_up(other.identity(), *connection);
   // A peer opens a new connection only if the previous connection is dead.
   if (auto previous = other.attach(connection)) disconnect(std::move(previous));

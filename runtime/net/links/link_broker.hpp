@@ -36,6 +36,7 @@
 #include "runtime/net/links/peer_admission.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
+#include "runtime/node/memory_account.hpp"
 
 #include <caf/io/broker.hpp>
 
@@ -140,6 +141,7 @@ class link_broker final : public caf::io::broker {
   std::unordered_map<std::int64_t, link_connection_ptr> connections_;
   /// The inbound connections that have not yet sent a valid handshake (Hello).
   unauthenticated_connections unauthenticated_;
+  memory_claim handshake_memory_;  ///< The memory of `unauthenticated_`.
   handshake_budget budget_;
   bool waits_for_budget_ = false;
   std::string plaintext_;  ///< The buffer of decrypt(), which keeps its capacity.

@@ -1,12 +1,12 @@
 #include "runtime/net/tls/tls_acceptor.hpp"
 
 #include "runtime/cluster/user_directory.hpp"
-#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/net/tls/handshake_budget.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/memory_account.hpp"
 
 #include <algorithm>
 #include <ctime>
@@ -87,11 +87,17 @@ class tls_acceptor::worker {
       expire(silent_, client_timeout);
       expire(waiting_, turn_timeout);
       expire(begun_, client_timeout);
+      memory_.set(begun_.size() * tls_channel::handshake_memory_bytes);
     }
   }
 
+  /// No event announces room in the account, so waiting clients are tried each `retry_interval`.
+  std::size_t begun_max() const {
+    return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1, 1024);
+  }
+
   int wait_ms() const {
-    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max_)) {
+    if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max())) {
       if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
       return size() > 0 ? 250 : -1;
     }
@@ -200,7 +206,7 @@ class tls_acceptor::worker {
     const auto next =
         std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {},
                                  [](auto& each) { return each.second.source.use_count(); });
-    const bool had_room = begun_.size() < begun_max_;
+    const bool had_room = begun_.size() < begun_max();
     if (waiting_.empty() || !(had_room || displace_begun(next->second))) return false;
     auto client = std::move(waiting_.extract(next->first).mapped());
     if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
@@ -319,9 +325,9 @@ class tls_acceptor::worker {
   const node_ptr node_;
   const std::vector<owned_socket> listeners_;
   const options options_;
-  const std::size_t begun_max_ =
-      std::min<std::size_t>(1024, connection_budget_of(node_.get()).before_login_bytes /
-                                      tls_channel::handshake_memory_bytes);
+  memory_claim memory_{node_.get(), std::string_view{options_.protocol} == "http"
+                                        ? memory_use::http_handshakes
+                                        : memory_use::frontend_handshakes};
   const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
   std::map<std::string, std::weak_ptr<const void>> sources_;  ///< Must outlive the queues.

@@ -12,7 +12,7 @@
 /// - A client has 5 s for its first bytes and 5 s for the rest. The client waits at most 60 s for
 ///   its turn, and meanwhile holds no memory of the process.
 /// - Only begun handshakes hold OpenSSL's state: as many as fit into
-///   connection_budget::before_login_bytes, and at most 1,024. At this limit, up to 100 new clients
+///   the node's memory_account, and at most 1,024. At this limit, up to 100 new clients
 ///   per second displace the oldest handshakes, and the other clients wait.
 /// - At `connections_max`, a new connection displaces the connection that has waited longest for
 ///   its client.

@@ -211,10 +211,8 @@ TEST(ReplyMemory, LeavesRoomOnlyForSmallRepliesWhileLargeOnesWait) {
   EXPECT_EQ(memory.reply_room(1, 0), 1u << 20);
   waiting.clear();
   EXPECT_EQ(memory.reply_room(1, 0), SIZE_MAX);
-  auto reservation = memory.reserve_for_conversion(20u << 20);
-  EXPECT_FALSE(memory.reserve_for_conversion(20u << 20));
-  reservation.reset();
-  EXPECT_TRUE(memory.reserve_for_conversion(20u << 20));
+  memory.account()->fit_to(0);
+  EXPECT_EQ(memory.reply_room(1, 0), memory.account()->guaranteed());
 }
 
 }  // namespace

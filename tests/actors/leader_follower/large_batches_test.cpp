@@ -106,6 +106,20 @@ TEST_F(LargeBatches, LetLargeWritesFillOnlyAQuarterOfTheBacklog) {
     ASSERT_EQ(write_bytes(30u << 10, 15u << 20), message::Outcome::DONE);
 }
 
+TEST_F(LargeBatches, DoNotOvershootTheBacklogWhileMemoryIsScarce) {
+  const auto session = open();
+  flush_batch(true);
+  const batch_limits scarce{.available_bytes = 32u << 10,
+                            .withheld_bytes = replica_group.limits.uncommitted_bytes - (32u << 10)};
+  const auto fill = [key = std::string(100u << 10, 'k')](test::Write::Builder request) {
+    request.setKey(key);
+    request.setValue(1);
+  };
+  EXPECT_EQ(outcomes(submit<test::Write>(session, 1, 1, fill, scarce)).at(0),
+            message::Outcome::REJECTED);
+  EXPECT_EQ(text(write(session, 2, 102, 1, scarce)), "done 102");
+}
+
 TEST_F(LargeBatches, HoldTheReadsOfALaterSliceUntilTheEarlierWritesCommit) {
   const auto session = open();
   flush_batch(true);

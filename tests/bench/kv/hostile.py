@@ -13,6 +13,10 @@ TLS handshakes even beside an idle cluster.
 
 Exits with 1 unless, in every case, the light client gets every answer, its p99 is under 250 ms, no
 election starts, and each node's peak (VmHWM) is below the limit. Needs the ports 7761 to 7783.
+
+The cases all-at-once and all-at-once-12 fill the nodes, with 1 and 12 partitions, and then send all
+inputs together. There, probes, a delete and an operator's command must succeed in place of the
+light client, whose figures are only printed.
 """
 import argparse, collections, concurrent.futures, contextlib, http.client, itertools, json
 import multiprocessing, os, re, resource, shutil, socket, ssl, subprocess, sys, tempfile, threading, time
@@ -92,7 +96,7 @@ def attempt(action, *arguments):
 
 class Cluster:
     def __init__(self, options, directory):
-        self.options, self.directory, self.held = options, directory, []
+        self.options, self.directory, self.held, self.offenders = options, directory, [], []
         self.kv("certs init --dir certs")
         for node in NODES:
             self.kv(f"certs node {node} --dir certs --host 127.0.0.1")
@@ -129,7 +133,7 @@ class Cluster:
                 sys.exit("the cluster does not start:\n" + open(f"{data}/a.log").read())
             time.sleep(0.05)
         self.target = next((node for node in NODES
-                            if json.loads(self.get(node, "/api/v1/status"))["services"][0]["role"] != "leader"), "a")
+                            if json.loads(self.get(node, "/api/v1/status"))["services"][0].get("role") != "leader"), "a")
 
     def get(self, node, path):
         def fetch():
@@ -396,7 +400,7 @@ def expanding_json(cluster):
 @case
 def local_commands(cluster):
     client = cluster.redis("peek")
-    assert client.run("WATCH", *[f"shop:{i}" for i in range(5000)]) == "+OK"
+    assert client.run("WATCH", *[f"shop:{{w}}{i}" for i in range(5000)]) == "+OK"
     yield
     client.socket.sendall(b"CLIENT REPLY OFF\r\nMULTI\r\n" + b"PING\r\n" * 6000 + b"DISCARD\r\n"
                           + b"COMMAND\r\n" * 20_000 + b"CLIENT REPLY ON\r\n")
@@ -426,8 +430,37 @@ def http_connections(cluster):
                                      lambda: cluster.get(cluster.target, "/api/v1/status"))
 
 
+def all_at_once(cluster):
+    inputs = [each(cluster) for each in CASES.values() if each is not all_at_once]
+    for steps in inputs:
+        next(steps)
+    writer = cluster.redis("writer")
+    for first in itertools.count(0, 100):
+        replies = writer.pipeline([["SET", f"fill:{first + i}", "v" * 4000] for i in range(100)])
+        if all(reply.startswith("-OOM") for reply in replies):
+            break
+    yield
+
+    def send(steps):
+        with contextlib.suppress(AssertionError):  # An input's own checks assume room for records.
+            attempt(list, steps)
+    senders = [threading.Thread(target=send, args=(steps,), daemon=True) for steps in inputs]
+    cluster.offenders += senders
+    for each in senders:
+        each.start()
+    for number in range(3):
+        time.sleep(HOLD)
+        for reply in (cluster.get(cluster.target, "/readyz"), cluster.get(cluster.target, "/api/v1/nodes"),
+                      attempt(lambda: cluster.redis("writer").run("DEL", f"fill:{number}"))):
+            assert not reply.startswith("-"), "a probe, a command or a delete has failed: " + reply
+
+
+PARTITIONS = {"all-at-once": 1, "all-at-once-12": 12}
+CASES.update(dict.fromkeys(PARTITIONS, all_at_once))
+
+
 def measure(cluster, name):
-    """Prints the row of one case. Returns whether the case meets the targets, and the offender's thread."""
+    """Prints the row of one case. Returns whether the case meets the targets."""
     errors, violations = collections.Counter(), []
     steps = CASES[name](cluster)
     next(steps)
@@ -448,7 +481,8 @@ def measure(cluster, name):
     results.recv()
     offender = threading.Thread(target=lambda: errors.update([(attempt(offend) or "-")[1:]]), daemon=True)
     offender.start()
-    offender.join(TIMEOUT)
+    cluster.offenders.append(offender)
+    offender.join(None if name in PARTITIONS else TIMEOUT)
     is_unfinished = offender.is_alive()
     time.sleep(HOLD)
     stop.set()
@@ -459,20 +493,20 @@ def measure(cluster, name):
     elections = "unknown" if None in (elections, after) else after - elections
     failed = sum(not is_answered for _, is_answered in samples)
     p99_ms = samples[len(samples) * 99 // 100][0] * 1000
-    is_met = (failed == 0 and p99_ms < P99_MS_MAX and elections == 0 and not violations
+    is_met = ((name in PARTITIONS or failed == 0 and p99_ms < P99_MS_MAX) and elections == 0 and not violations
               and all(peak is not None and peak < LIMIT_MIB for peak in peaks.values()))
     # The node's own words say more than a broken connection.
     error = min(filter(None, list(errors)), key=lambda text: (text[0] == "(", -errors[text]), default="none")
     print(ROW.format(name, f"{failed}/{len(samples)}", f"{p99_ms:.0f}", elections,
                      " ".join(f"{peak or 'dead':>4}" for peak in peaks.values()), "ok" if is_met else "MISS",
                      "; ".join(violations + ["(unfinished)"] * is_unfinished + [error[:160]])), flush=True)
-    return is_met, offender
+    return is_met
 
 
-def write_configuration(options, directory):
+def write_configuration(options, directory, partitions=1):
     with open(f"{directory}/kv.toml", "w") as file:
         file.write(f'[cluster]\nname = "hostile"\nprofile = "lan"\nusers = "users.toml"\n[service.kv]\n'
-                   f'failover = "active-active"\nreplication = "{options.replication}"\n')
+                   f'failover = "active-active"\nreplication = "{options.replication}"\npartitions = {partitions}\n')
         for node, number in NODES.items():
             file.write(f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{ADDRESS + number}"\n'
                        f'admin = "127.0.0.1:{ADMIN + number}"\nredis = "127.0.0.1:{REDIS + number}"\n'
@@ -480,9 +514,11 @@ def write_configuration(options, directory):
 
 
 def run_case(cluster, name):
+    write_configuration(cluster.options, cluster.directory, PARTITIONS.get(name, 1))
     with cluster.running():
-        is_met, offender = measure(cluster, name)
-    offender.join()  # The end of the nodes ends an unfinished input.
+        is_met = measure(cluster, name)
+    while cluster.offenders:
+        cluster.offenders.pop().join()  # The end of the nodes ends an unfinished input.
     while cluster.held:
         cluster.held.pop().close()
     return is_met

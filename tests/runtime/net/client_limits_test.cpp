@@ -70,7 +70,7 @@ struct HttpClientLimits : testing::Test {
     node->users = std::make_shared<user_directory>(std::make_shared<unused_clock>(), log,
                                                    std::make_shared<metrics>());
     node->users->replace(table);
-    node->memory = std::make_shared<memory_limit>("a", std::make_shared<small_memory>());
+    node->memory = memory;
     set_process_descriptor_budget({.http_connections = 96, .http_streams = 10'000});
     constexpr std::chrono::hours never{1};
     server->serve(std::bind_front(&HttpClientLimits::handle, this), {never, never, never}, node);
@@ -105,6 +105,8 @@ struct HttpClientLimits : testing::Test {
   const descriptor_budget usual_descriptors = process_descriptor_budget();
   test::temporary_directory directory;
   std::shared_ptr<eviction_log> log = std::make_shared<eviction_log>();
+  std::shared_ptr<memory_limit> memory =
+      std::make_shared<memory_limit>("a", std::make_shared<small_memory>());
   std::mutex mutex;
   std::vector<http_reply> streams;
   std::unique_ptr<http_server> server = std::move(*http_server::bind({"127.0.0.1", 0}));
@@ -126,6 +128,16 @@ TEST_F(HttpClientLimits, OneUserCannotTakeAllWatches) {
               HasSubstr("user peek is 90 of this node's 128 watches"));
   EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200")) << "a watch is no connection";
   EXPECT_THAT(get("shop", "/stream"), StartsWith("HTTP/1.1 200"));
+}
+
+TEST_F(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) {
+  memory_claim others{memory->account(), memory_use::replication};
+  others.set(others.limit());
+  EXPECT_THAT(get_until_refused("peek", "/").second, HasSubstr("while memory is scarce"));
+  EXPECT_THAT(get("ann"), StartsWith("HTTP/1.1 200"));
+  EXPECT_THAT(get("peek", "/readyz"), StartsWith("HTTP/1.1 200"));
+  others.set(0);
+  EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200"));
 }
 
 TEST_F(HttpClientLimits, AProbeIgnoresAWrongSecret) {
@@ -191,12 +203,6 @@ TEST(ConnectionMemory, TheVictimsBelongToTheUserWhoHoldsTheMost) {
   const memory_holder holders[] = {{"shop", 30}, {"peek", 19}, {"peek", 22}, {"peek", 20}};
   EXPECT_THAT(select_largest_holders(holders, 80), testing::ElementsAre(2));
   EXPECT_THAT(select_largest_holders(holders, 40), testing::ElementsAre(2, 3, 0));
-}
-
-TEST(ConnectionMemory, TheFiveStagesBeforeALoginFitIntoHalfOfTheHeadroom) {
-  for (const std::uint64_t mebibytes : {128u, 256u, 65'536u})
-    EXPECT_LE(5 * plan_connection_memory(mebibytes << 20).before_login_bytes,
-              rules::memory_headroom(mebibytes << 20) / 2);
 }
 
 }  // namespace

@@ -52,6 +52,14 @@ TEST(OpenFileLimit, ThatIsTooLowStopsTheStart) {
   EXPECT_THAT(cluster.output("a"), HasSubstr("the limit on open files is 256, but 64 partitions"));
 }
 
+TEST(MemoryLimit, ThatIsTooLowStopsTheStart) {
+  process_cluster cluster{{"a"}, "", "partitions = 128\n"};
+  std::ofstream{cluster.config_file(), std::ios::app} << "memory_max = \"128MiB\"\n";
+  cluster.start_all();
+  EXPECT_EQ(cluster.wait_for_exit("a", std::chrono::seconds{30}), 1);
+  EXPECT_THAT(cluster.output("a"), HasSubstr("the 128 partitions of node a need 135 MiB"));
+}
+
 TEST(MemoryLimit, RejectsWritesUntilKeysAreDeletedAndIsReportedEverywhere) {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
   GTEST_SKIP() << "the sanitizer's own memory exceeds the limit";
@@ -92,6 +100,8 @@ TEST(MemoryLimit, RejectsWritesUntilKeysAreDeletedAndIsReportedEverywhere) {
       " 507 "));
   EXPECT_THAT(client.run({"INFO", "memory"}).text, HasSubstr("maxmemory:201326592\r\n"));
   EXPECT_THAT(cluster.http_get("a", "/metrics"), HasSubstr("\nunderstudy_disk_limit_bytes "));
+  EXPECT_THAT(cluster.http_get("a", "/metrics"), HasSubstr("held_bytes{holder=\"connections\"} "));
+  EXPECT_THAT(cluster.command("a", "status").output, HasSubstr("of 192 MiB (records "));
   EXPECT_EQ(client.run({"SET", "0", value}).text, "OK");
   EXPECT_EQ(client.run({"GET", "0"}).text, value);
 

@@ -1,0 +1,88 @@
+// Tests that the buffers of a node fit into its memory together.
+#include "runtime/node/memory_account.hpp"
+#include "runtime/node/memory_limit.hpp"
+
+#include <gtest/gtest.h>
+
+#include <list>
+#include <thread>
+
+namespace understudy {
+namespace {
+
+/// A node whose records have reached the headroom.
+struct full_node_probe final : memory_probe {
+  explicit full_node_probe(std::uint64_t bytes) : limit(bytes) {}
+  memory_sample sample() override {
+    const auto records = limit - rules::memory_headroom(limit);
+    return {limit, records, records, records};
+  }
+  std::uint64_t limit;
+};
+
+std::shared_ptr<memory_account> account_of_full_node(std::uint64_t limit) {
+  memory_limit memory{"a", std::make_shared<full_node_probe>(limit)};
+  (void)memory.poll();
+  return memory.account();
+}
+
+TEST(MemoryAccount, FitsAllSharesIntoTheHeadroomFrom128MiBTo64GiB) {
+  for (std::uint64_t mebibytes = 128; mebibytes <= 65'536; mebibytes += 64) {
+    SCOPED_TRACE(mebibytes);
+    const auto account = account_of_full_node(mebibytes << 20);
+    ASSERT_GE(account->guaranteed(), 1u << 20);
+    std::list<memory_claim> claims;
+    for (std::size_t i = 0; i < memory_use_count; ++i) {
+      auto& greedy = claims.emplace_back(account, static_cast<memory_use>(i));
+      greedy.set(greedy.limit());
+      ASSERT_GE(greedy.bytes(), std::min(account->guaranteed(), greedy.bound()));
+    }
+    ASSERT_LE(account->total_held(), account->size());
+    ASSERT_LE(account->size(), rules::memory_headroom(mebibytes << 20) / 2);
+    ASSERT_EQ(account->overdraft_count(), 0u);
+  }
+}
+
+TEST(MemoryAccount, SharesABoundAmongTheClaimsOfOneUse) {
+  const auto account = std::make_shared<memory_account>(256u << 20);
+  memory_claim first{account, memory_use::json_replies};
+  first.set(20u << 20);
+  EXPECT_EQ(first.limit(), 32u << 20);
+  EXPECT_EQ(memory_claim(account, memory_use::json_replies).limit(), 12u << 20);
+}
+
+TEST(MemoryAccount, KeepsTheGuaranteesDuringAnOverdraft) {
+  const auto account = account_of_full_node(256u << 20);
+  const memory_claim bodies{account, memory_use::http_bodies};
+  {
+    memory_claim stuck{account, memory_use::replication};
+    stuck.set(account->size());
+    EXPECT_TRUE(stuck.is_exceeded());
+    EXPECT_EQ(account->overdraft_count(), 1u);
+    EXPECT_EQ(bodies.limit(), account->guaranteed());
+    EXPECT_GT(memory_claim(account, memory_use::replication).limit(), 0u) << "another partition";
+  }
+  EXPECT_EQ(bodies.limit(), 16u << 20);
+}
+
+TEST(MemoryAccount, IsEmptyAfterSeveralThreadsHaveUsedIt) {
+  const auto account = account_of_full_node(256u << 20);
+  const auto before = account->left_for(memory_use::replies);
+  const auto churn = [&] {
+    memory_claim claim{account, memory_use::http_bodies};
+    for (std::size_t i = 0; i < 100'000; ++i) claim.set((i % 3) << 20);
+  };
+  std::thread other{churn};
+  churn();
+  other.join();
+  EXPECT_EQ(account->total_held(), 0u);
+  EXPECT_EQ(account->left_for(memory_use::replies), before);
+}
+
+TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {
+  EXPECT_LE(rules::memory_limit_min(100), 128u << 20);
+  EXPECT_EQ(rules::memory_limit_min(1000), 481u << 20);
+}
+
+}  // namespace
+}  // namespace understudy

@@ -25,8 +25,7 @@ struct StoredMessage {
   number @0 :UInt64;         # The position in the channel, from 1. 0 for a timer.
   createdMillis @1 :Int64;   # The sender's time. Never decreases within a channel.
   dueMillis @2 :Int64;
-  # The earliest time at which a timer fires or a job runs. The expiry of a kept reply. The deadline
-  # of an effect, or 0.
+  # The earliest time at which a timer fires or a job runs. The deadline of an effect, or 0.
   offset @3 :UInt64;         # The total size in bytes of the channel's earlier messages.
   sender @4 :EntityAddress;
   receiver @5 :EntityAddress;

@@ -154,6 +154,9 @@ struct LogEntry {
   durableMarks @9 :List(DurableMark);  # Durable log positions of members, for rollback detection.
   assignmentVersion @10 :UInt64;
   # With `members`: the newest version of the partition's assignment that the group has followed.
+  idempotencySeconds @11 :UInt32 = 0xffffffff;
+  idempotencyBytes @12 :UInt32 = 0xffffffff;
+  # The leader's limits for the partition's idempotency keys (client_sessions.hpp).
 }
 
 struct DurableMark {

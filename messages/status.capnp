@@ -72,6 +72,8 @@ struct NodeStatus {
     # The types of stored entities that this node's program lacks.
     parkRules @11 :List(StandingRule) $Json.name("park_rules");  # Up to 16.
     missingSteps @12 :List(MissingStep) $Json.name("missing_steps");  # Absent if there is none.
+    keptReplies @13 :UInt64 $Json.name("kept_replies");  # Late replies that a client may still fetch.
+    keptReplyBytes @14 :UInt64 $Json.name("kept_reply_bytes");
   }
 
   struct MissingStep {
@@ -219,6 +221,9 @@ struct ServiceStatus {
   # Raft: true if too few voters acknowledge the entries of the leader. `reason` names them.
   quorumLost @35 :Bool $Json.name("quorum_lost");
   # Raft: true if so many voters have lost their data that only the command `recover` helps.
+  idempotencyBytes @36 :UInt64 $Json.name("idempotency_bytes");
+  idempotencyOldestMillis @37 :UInt64 $Json.name("idempotency_oldest_ms");
+  # The memory of the idempotency keys, and the age of the oldest key. 0 if there is no key.
 
   struct Member {
     name @0 :Text;

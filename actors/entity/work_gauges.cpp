@@ -15,6 +15,8 @@ void work_gauges::update(const node_context& node, const hosted_service& owner) 
       "Age of the oldest undelivered message or unfinished effect",
       static_cast<double>(total.age_ms(node.cluster_time_ms())) / 1000);
   set("understudy_timers", "Pending timers of entities", total.timers);
+  set("understudy_kept_replies", "Late replies that a client may still fetch", total.kept_replies);
+  set("understudy_kept_reply_bytes", "Size of the kept late replies", total.kept_reply_bytes);
   set("understudy_dead_letters", "Messages that failed and wait for an operator",
       total.dead_letters);
   for (const auto& [type, sum] : total.types) exported_types_.insert(type);

@@ -6,6 +6,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
+#include "actors/replica/idempotency_cache.hpp"
 #include "actors/replica/reporting.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/node/context.hpp"
@@ -50,6 +51,8 @@ struct group_limits {
   std::size_t entry_bytes = 16u << 20;
   /// Maximum bytes of one request's record changes plus its reply. See request_bytes_max().
   std::size_t request_bytes = 40u << 20;
+  /// What this replica writes into its entries as a leader. Already the share of one partition.
+  idempotency_limits idempotency{};
 };
 
 /// Divides the limits of a whole service among `partitions` partitions. Each per-partition limit

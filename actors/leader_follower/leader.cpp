@@ -196,6 +196,25 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
   return outcome;
 }
 
+/// Idempotency keys expire only when an entry is applied, so a group without writes needs an empty
+/// entry. The check is rare, because that entry wakes a quiescent group.
+void schedule_key_expiry(leader_actor* self) {
+  const std::chrono::milliseconds age{self->group().limits.idempotency.age_ms()};
+  self->after(std::min<duration>(age, 1min), [self, age] {
+    if (self->is_ending()) return;
+    schedule_key_expiry(self);
+    auto& s = self->state;
+    const auto& store = self->store();
+    if (!s.batch->empty() || !store.unapplied.empty() ||
+        store.sessions.key_usage(self->group_time_ms()).oldest_age_ms <= age.count())
+      return;
+    if (const auto limits = s.pipeline.current_limits(); limits.disk_full || limits.stopping)
+      return;
+    s.quiescence.unquiesce();
+    s.pipeline.propose({});
+  });
+}
+
 void handle_transfer_request(leader_actor* self, message::TransferRequest::Reader request,
                              const sender& from) {
   if (from.node != self->node().id && !self->node().has_node(from.node) &&
@@ -310,6 +329,7 @@ caf::behavior leader(leader_actor* self) {
   in_sync::update_gauge(self);
   start_heartbeats(self);
   s.quiescence.subscribe();
+  schedule_key_expiry(self);
   start_periodic_tasks(
       *self, self->group().service, self->group().name,
       [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });

@@ -377,6 +377,7 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
   fill_disk_status(status, log(), store_->losses.get());
+  fill_key_usage(status, store_->sessions.key_usage(group_time_ms()));
   status.setRole(status_role());
   status.setEpoch(epoch().value);
   if (!leader_.is_none()) status.setLeader(name_of(leader_));

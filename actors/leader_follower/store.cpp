@@ -112,7 +112,10 @@ void replica_store::apply(const log_entry& entry) {
     sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
   for (auto outcome : content.getOutcomes())
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
-                    std::string{text_of(outcome.getReply())}, entry.index);
+                    std::string{text_of(outcome.getReply())}, entry.index,
+                    content.getCreatedMillis());
+  sessions.trim_keys(content.getCreatedMillis(),
+                     {content.getIdempotencySeconds(), content.getIdempotencyBytes()});
   history.record(entry.epoch, entry.index);
   if (losses && losses->has_open_losses()) resolve_losses(*losses, entry, content);
   applied = entry.index;

@@ -5,6 +5,7 @@
 #include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replica/idempotency_cache.hpp"
 #include "actors/replica/reporting.hpp"
 #include "messages/ids.hpp"
 #include "runtime/cluster/cluster_view.hpp"
@@ -39,6 +40,7 @@ struct limits {
   std::size_t pending_request_bytes = 64u << 20;
   /// The changes and the reply of one request. See request_bytes_max().
   std::size_t request_bytes = 40u << 20;
+  idempotency_limits idempotency{};
 };
 
 /// Returns the number of replicas, out of `replicas`, that must store a write at `level`.

@@ -125,13 +125,16 @@ void write_outbox(message::NodeStatus::Outbox::Builder out, const entities::outb
   out.setOldestMillis(work.age_ms(now_ms));
   out.setTimers(work.timers);
   out.setDeadLetters(work.dead_letters);
+  out.setKeptReplies(work.kept_replies);
+  out.setKeptReplyBytes(work.kept_reply_bytes);
 }
 
 void write_partition_outboxes(message::NodeStatus::Outbox::Builder out,
                               const entities::hosted_service& owner, std::int64_t now_ms) {
   std::map<std::uint32_t, entities::outbox_status> busy;
   for (std::uint32_t i = 0; i < owner.partitions; ++i)
-    if (auto work = owner.index.status(i); work.messages + work.timers + work.dead_letters > 0)
+    if (auto work = owner.index.status(i);
+        work.messages + work.timers + work.dead_letters + work.kept_replies > 0)
       busy[i] = std::move(work);
   auto list = out.initPerPartition(static_cast<unsigned>(busy.size()));
   for (unsigned i = 0; const auto& [partition, work] : busy) {

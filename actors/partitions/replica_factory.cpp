@@ -4,6 +4,7 @@
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
+#include "actors/replica/idempotency_rules.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "actors/stateless/worker.hpp"
@@ -72,7 +73,8 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
                      .snapshot_bytes = limits.snapshot_bytes,
                      .snapshot_rate = limits.snapshot_rate,
                      .loss_journal_bytes = limits.loss_journal_bytes,
-                     .frame_bytes = limits.frame_bytes},
+                     .frame_bytes = limits.frame_bytes,
+                     .idempotency = limits.idempotency},
           .assignment = multi_writer::assignment_in(view, definition.name(), partition),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
@@ -109,6 +111,7 @@ raft::group_limits limits_of(const cluster_config& config, const service_config&
   limits.log.segment_bytes = log.segment_bytes;
   limits.log.sync_interval = settings.sync_interval;
   limits.loss_journal_bytes = log.loss_journal_bytes;
+  limits.idempotency = partition_idempotency_limits(settings);
   return limits;
 }
 

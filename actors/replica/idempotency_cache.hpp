@@ -1,73 +1,112 @@
 #pragma once
 /// The results of the requests that had an idempotency key, for every replication pattern. Pure: no
-/// actor, no clock.
+/// actor, no clock. The cache knows no limits; its owner calls expire() and shrink_to().
 ///
 /// All users share the cache. When the cache is full, the user who holds the most bytes loses the
 /// oldest result. A user who floods the cache therefore evicts only own results, unless another
 /// user holds more than an equal share.
 ///
-/// Invariant: the eviction order depends only on the users, logical times, keys and sizes of the
-/// results. Replicas with the same results evict the same result, even after loading a snapshot.
+/// Invariant: the eviction order depends only on the sizes and times of each user's results, in the
+/// order of insertion. A copy that is filled from for_each() therefore evicts the same results.
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <set>
 #include <utility>
 
 namespace understudy {
 
+/// The limits of one partition's idempotency keys. See partition_idempotency_limits().
+struct idempotency_limits {
+  std::uint32_t age_seconds = UINT32_MAX;
+  std::uint32_t bytes = UINT32_MAX;
+
+  std::int64_t age_ms() const { return std::int64_t{age_seconds} * 1000; }
+};
+
+struct idempotency_usage {
+  std::size_t bytes = 0;
+  std::int64_t oldest_age_ms = 0;  ///< 0 if there is no key.
+};
+
 template <class Result>
 class idempotency_cache {
  public:
-  static constexpr std::size_t default_bytes_max = 8u << 20;
-  /// Smaller results count as this size, so that the default limit holds 65,536 results.
-  static constexpr std::size_t result_bytes_min = 128;
+  /// The memory of a key beside its result: a tree node, a queue item and the allocator's rounding.
+  /// This is no `sizeof`, because replicas on different platforms must count the same bytes.
+  static constexpr std::size_t overhead_bytes = 120;
 
   struct entry {
-    std::uint32_t user = 0;  ///< See message::Request::user.
-    std::uint64_t time = 0;  ///< The logical time of the execution, such as a log index.
-    std::size_t bytes = 0;   ///< The size of the result.
+    std::uint32_t user = 0;    ///< See message::Request::user.
+    std::int64_t time_ms = 0;  ///< The time of the execution.
+    std::size_t bytes = 0;     ///< The size of the result.
     Result result;
   };
 
-  explicit idempotency_cache(std::size_t bytes_max = default_bytes_max) : bytes_max_(bytes_max) {}
-
   /// Returns the result for `key`, or null if the key is unknown or was evicted.
   const Result* find(std::uint64_t key) const {
-    const auto found = entries_.find(key);
-    return found == entries_.end() ? nullptr : &found->second.result;
+    const auto found = results_.find(key);
+    return found == results_.end() ? nullptr : &found->second;
   }
 
-  /// Stores the result for `key` after making room for it. Keeps an earlier result for the key.
+  /// Stores the result for `key`. Keeps an earlier result for the key.
   void insert(std::uint64_t key, entry added) {
-    if (entries_.contains(key)) return;
-    added.bytes = std::max(added.bytes, result_bytes_min);
-    while (!entries_.empty() && bytes_ + added.bytes > bytes_max_) evict_one();
+    if (!results_.try_emplace(key, std::move(added.result)).second) return;
     auto& share = shares_[added.user];
-    share.keys_by_age.emplace(added.time, key);
-    resize_share(added.user, share, share.bytes + added.bytes);
-    entries_.emplace(key, std::move(added));
+    share.keys.push_back(
+        {key, std::max<std::int64_t>(added.time_ms, 0), added.bytes + overhead_bytes});
+    resize_share(added.user, share, share.bytes + share.keys.back().bytes);
   }
 
-  std::size_t size() const { return entries_.size(); }
-  /// Gives access to the pairs of key and entry.
-  auto begin() const { return entries_.begin(); }
-  auto end() const { return entries_.end(); }
+  /// Evicts the results that are older than `age_ms`. A result never expires before the results
+  /// that its user has inserted earlier.
+  void expire(std::int64_t now_ms, std::int64_t age_ms) {
+    if (now_ms <= age_ms) return;
+    for (auto share = shares_.begin(); share != shares_.end();)
+      share = share->second.keys.front().time_ms < now_ms - age_ms ? evict_oldest(share)
+                                                                   : std::next(share);
+  }
+  /// Evicts results until the rest takes at most `bytes_max`.
+  void shrink_to(std::size_t bytes_max) {
+    while (bytes_ > bytes_max) evict_oldest(shares_.find(users_by_bytes_.rbegin()->second));
+  }
+
+  std::size_t size() const { return results_.size(); }
+  idempotency_usage usage(std::int64_t now_ms) const {
+    auto oldest_ms = now_ms;
+    for (const auto& [user, share] : shares_)
+      oldest_ms = std::min(oldest_ms, share.keys.front().time_ms);
+    return {bytes_, now_ms - oldest_ms};
+  }
+  /// Calls `visit(key, time_ms, result)` for each user's results, in the order of insertion.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (const auto& [user, share] : shares_)
+      for (const auto& each : share.keys) visit(each.key, each.time_ms, results_.at(each.key));
+  }
 
  private:
+  struct queued_key {
+    std::uint64_t key;
+    std::int64_t time_ms;
+    std::size_t bytes;
+  };
   struct user_share {
     std::size_t bytes = 0;
-    std::set<std::pair<std::uint64_t, std::uint64_t>> keys_by_age;  ///< Pairs of time and key.
+    std::deque<queued_key> keys;  ///< Never empty.
   };
+  using share_iterator = typename std::map<std::uint32_t, user_share>::iterator;
 
-  void evict_one() {
-    const auto user = users_by_bytes_.rbegin()->second;
-    auto& share = shares_.at(user);
-    const auto oldest = share.keys_by_age.extract(share.keys_by_age.begin()).value().second;
-    resize_share(user, share, share.bytes - entries_.extract(oldest).mapped().bytes);
-    if (share.keys_by_age.empty()) shares_.erase(user);
+  /// Returns `position`, or the next share if the user has no result left.
+  share_iterator evict_oldest(share_iterator position) {
+    auto& [user, share] = *position;
+    results_.erase(share.keys.front().key);
+    resize_share(user, share, share.bytes - share.keys.front().bytes);
+    share.keys.pop_front();
+    return share.keys.empty() ? shares_.erase(position) : position;
   }
   void resize_share(std::uint32_t user, user_share& share, std::size_t bytes) {
     users_by_bytes_.erase({share.bytes, user});
@@ -76,9 +115,8 @@ class idempotency_cache {
     share.bytes = bytes;
   }
 
-  std::size_t bytes_max_;
   std::size_t bytes_ = 0;
-  std::map<std::uint64_t, entry> entries_;  ///< A tree, because clients choose the keys.
+  std::map<std::uint64_t, Result> results_;  ///< A tree, because clients choose the keys.
   std::map<std::uint32_t, user_share> shares_;
   std::set<std::pair<std::size_t, std::uint32_t>> users_by_bytes_;
 };

@@ -3,9 +3,24 @@
 #include "runtime/bytes.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
+#include <algorithm>
+
 #include "messages/entity.capnp.h"
 
 namespace understudy {
+
+idempotency_limits partition_idempotency_limits(const service_config& settings) {
+  constexpr std::uint64_t share_bytes_min = 16u << 10;  // About 100 keys.
+  return {static_cast<std::uint32_t>(settings.idempotency_age.count()),
+          static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+              settings.idempotency_memory / settings.partitions, share_bytes_min, UINT32_MAX))};
+}
+
+/// A reply that filled the cache would evict its own key, and a retry would be executed again.
+std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits) {
+  constexpr std::uint32_t reply_bytes_max = 128u << 10;
+  return reply.size() <= std::min(reply_bytes_max, limits.bytes / 8) ? reply : std::string_view{};
+}
 
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {
   if (request.getIdempotencyKey() == 0) return 0;
@@ -39,8 +54,8 @@ request_reply repeated_reply(request_sequence sequence, std::string_view kept) {
   return {sequence,
           message::Outcome::UNKNOWN,
           message::Reason::NONE,
-          "the request was executed earlier under this Idempotency-Key, but its reply exceeded " +
-              std::to_string(idempotent_reply_bytes_max) + " bytes and was not kept; do not retry",
+          "the request was executed earlier under this Idempotency-Key, but its reply was too "
+          "large and was not kept; do not retry",
           {}};
 }
 

@@ -2,8 +2,10 @@
 /// The rules for idempotency keys that all replication patterns share: the scope of a key, which
 /// replies are kept, and the answer to a retry. This module has no state and does no I/O.
 
+#include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replica/idempotency_cache.hpp"
 #include "actors/replica/replies.hpp"
 
 #include <cstdint>
@@ -11,8 +13,8 @@
 
 namespace understudy {
 
-/// The size of the largest reply that is kept for a retry: a 64th of the idempotency_cache.
-inline constexpr std::size_t idempotent_reply_bytes_max = 128u << 10;
+/// Returns one partition's share of the limits in `settings`.
+idempotency_limits partition_idempotency_limits(const service_config& settings);
 
 /// Returns the key under which the result of `request` is cached, or 0 if the request has no
 /// idempotency key.
@@ -25,9 +27,7 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
 
 /// Returns the part of `reply` that is kept for a retry: the whole reply, or nothing if it is too
 /// large. No real reply is empty.
-inline std::string_view kept_reply(std::string_view reply) {
-  return reply.size() <= idempotent_reply_bytes_max ? reply : std::string_view{};
-}
+std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits);
 
 /// Returns the answer to a retry, given the kept_reply() of the first execution. Without a reply,
 /// the outcome is `unknown`, because a rejection would promise that the request had no effect.

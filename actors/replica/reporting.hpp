@@ -2,6 +2,7 @@
 /// Status fields, metrics and operator messages that the replicas of all replication patterns
 /// share.
 
+#include "actors/replica/idempotency_cache.hpp"
 #include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/service/acknowledgement.hpp"
@@ -17,6 +18,9 @@ namespace understudy {
 
 /// Returns the name of `role` in status output, such as "leader". The text is never freed.
 std::string_view role_name(message::Role role);
+
+/// Sets the fields about the idempotency keys of a replica.
+void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_usage& keys);
 
 /// Returns the status text for a service that is waiting for the nodes named in `missing` before
 /// starting.

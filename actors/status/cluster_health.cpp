@@ -489,7 +489,7 @@ const char* name_of(node_presence presence) {
 /// The replicas of a partition differ only by their lag. The highest figures hide no backlog.
 bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
                   std::string_view service, message::NodeStatus::Outbox::Builder out) {
-  std::map<std::uint32_t, std::array<std::uint64_t, 4>> partitions;
+  std::map<std::uint32_t, std::array<std::uint64_t, 6>> partitions;
   for (const auto& node : statuses)
     for (const auto outbox : node.getOutboxes()) {
       if (outbox.getService().cStr() != service) continue;
@@ -501,19 +501,24 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
       if (outbox.hasBlocked() && !out.hasBlocked()) out.setBlocked(outbox.getBlocked());
       out.setOldestMillis(std::max(out.getOldestMillis(), outbox.getOldestMillis()));
       for (const auto each : outbox.getPerPartition()) {
-        auto& [messages, bytes, timers, dead_letters] = partitions[each.getPartition()];
+        auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] =
+            partitions[each.getPartition()];
         messages = std::max(messages, each.getMessages());
         bytes = std::max(bytes, each.getBytes());
         timers = std::max(timers, each.getTimers());
         dead_letters = std::max(dead_letters, each.getDeadLetters());
+        replies = std::max(replies, each.getKeptReplies());
+        reply_bytes = std::max(reply_bytes, each.getKeptReplyBytes());
       }
     }
   for (const auto& [partition, figures] : partitions) {
-    const auto& [messages, bytes, timers, dead_letters] = figures;
+    const auto& [messages, bytes, timers, dead_letters, replies, reply_bytes] = figures;
     out.setMessages(out.getMessages() + messages);
     out.setBytes(out.getBytes() + bytes);
     out.setTimers(out.getTimers() + timers);
     out.setDeadLetters(out.getDeadLetters() + dead_letters);
+    out.setKeptReplies(out.getKeptReplies() + replies);
+    out.setKeptReplyBytes(out.getKeptReplyBytes() + reply_bytes);
   }
   return out.hasService();
 }

@@ -63,6 +63,31 @@ void add_replication_lag(metrics& registry, const std::string& local_node,
   }
 }
 
+/// Adds the metrics of the idempotency keys. The age is the minimum over the partitions that have
+/// keys, because a quiet partition must not hide that a busy partition forgets its keys early.
+void add_key_metrics(metrics& registry, const std::string& service_name,
+                     const replica_statuses& replicas) {
+  std::uint64_t bytes = 0;
+  std::uint64_t age_ms = UINT64_MAX;
+  for (const auto& [partition, status_frame] : replicas) {
+    opened_frame opened{status_frame};
+    const auto replica = opened.body<message::ServiceStatus>();
+    bytes += replica.getIdempotencyBytes();
+    if (replica.getIdempotencyBytes() > 0)
+      age_ms = std::min(age_ms, replica.getIdempotencyOldestMillis());
+  }
+  const metrics::labels labels{{"service", service_name}};
+  registry
+      .make_gauge("understudy_idempotency_bytes",
+                  "Memory of the idempotency keys and their replies", labels)
+      .set(static_cast<double>(bytes));
+  registry
+      .make_gauge("understudy_idempotency_oldest_seconds",
+                  "Age of the oldest idempotency key, in the partition where that age is lowest",
+                  labels)
+      .set(bytes == 0 ? 0 : static_cast<double>(age_ms) / 1000);
+}
+
 /// Adds the metrics about the cluster view and the metadata group.
 void add_view_metrics(metrics& registry, const std::string& local_node, const node_snapshot& view) {
   const auto& cluster = *view.cluster;
@@ -104,8 +129,10 @@ http_response metrics_response(std::string text, const std::string& local_node,
         .make_gauge("understudy_service_ready", "1 while this node can serve the service",
                     {{"service", each.name}})
         .set(node_unready_reason(view, {each}).empty() ? 1 : 0);
-  for (const auto& [name, replicas] : view.services)
+  for (const auto& [name, replicas] : view.services) {
     add_replication_lag(registry, local_node, name, replicas);
+    if (name != metadata_group_name) add_key_metrics(registry, name, replicas);
+  }
   add_view_metrics(registry, local_node, view);
   return {200, std::move(text) + registry.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }

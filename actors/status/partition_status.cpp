@@ -39,6 +39,9 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setLastIndex(summary.getLastIndex() + status.getLastIndex());
   summary.setRecords(summary.getRecords() + status.getRecords());
   summary.setLogBytes(summary.getLogBytes() + status.getLogBytes());
+  summary.setIdempotencyBytes(summary.getIdempotencyBytes() + status.getIdempotencyBytes());
+  summary.setIdempotencyOldestMillis(
+      std::max(summary.getIdempotencyOldestMillis(), status.getIdempotencyOldestMillis()));
   summary.setLostWrites(summary.getLostWrites() + status.getLostWrites());
   summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() +
                                       status.getLostWritesUnacknowledged());

@@ -115,14 +115,29 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
   return static_cast<std::uint32_t>(count);
 }
 
+void read_idempotency(const toml_reader& from, const timing& timing, service_config& service) {
+  // A client retries during the first half of the age, and a node may then hold the retry for the
+  // request timeout.
+  const auto age_min = std::chrono::ceil<std::chrono::seconds>(2 * timing.request_timeout);
+  service.idempotency_age = std::chrono::seconds{from.integer_or(
+      "idempotency_seconds", age_min.count(), INT32_MAX, service.idempotency_age.count())};
+  service.idempotency_memory =
+      from.size_or("idempotency_memory", 1u << 20, service.idempotency_memory);
+  // A snapshot copies the keys of a partition into one block, in one turn of the event loop.
+  if (service.idempotency_memory / service.partitions > 32u << 20)
+    from.fail("idempotency_memory", "must be at most 32MiB times the number of partitions");
+}
+
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
                             const config_schema& schema) {
   auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
   const bool passive = failover == "active-passive";
   std::vector<std::string> known{
-      "failover",         "replication", "acknowledge", "in_sync_lag_ms",  "durability",
-      "sync_interval_ms", "state",       "read_lease",  "clock_drift_ppm", "partitions",
-      "witnesses",        "reads",       "conflicts",   "replicas",        "coordinator"};
+      "failover",          "replication",      "acknowledge", "in_sync_lag_ms",
+      "durability",        "sync_interval_ms", "state",       "read_lease",
+      "clock_drift_ppm",   "partitions",       "witnesses",   "reads",
+      "conflicts",         "replicas",         "coordinator", "idempotency_seconds",
+      "idempotency_memory"};
   if (passive)
     for (const auto* key : address_keys) known.emplace_back(key);
   else if (from.has("addresses"))
@@ -142,6 +157,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   if (from.choice_or("state", {"memory", "rocksdb"}, "memory") == "rocksdb")
     service.state = state_kind::rocksdb;
   service.partitions = read_partitions(name, from, passive, schema);
+  read_idempotency(from, timing, service);
   if (passive) service.failover = failover_pattern::active_passive;
   service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
   read_duration(from, "in_sync_lag_ms", service.in_sync_lag);

@@ -328,8 +328,10 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool onl
   if (!stored) return std::nullopt;
   const std::string bytes{*stored};  // The handler may replace the record.
   const stored_message timer{bytes};
-  if (timer->getDueMillis() > records_.now_ms() && !mutant(bug::timer_fires_early))
-    return std::nullopt;
+  const auto due_ms = part == section::reply
+                          ? timer->getCreatedMillis() + environment_.limits().reply_retention_ms
+                          : timer->getDueMillis();
+  if (due_ms > records_.now_ms() && !mutant(bug::timer_fires_early)) return std::nullopt;
   const bool is_sweep =
       part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return std::nullopt;

@@ -34,7 +34,8 @@ struct hosted_service {
         partitions(partition_count),
         is_multi_writer(multi_writer),
         acknowledge(configured),
-        index(partition_count, definition.kinds(), definition.receivers()) {}
+        index(partition_count, definition.kinds(), definition.receivers(),
+              detail::service_access::reply_retention(definition).count()) {}
 
   const service definition;
   const std::uint32_t partitions;

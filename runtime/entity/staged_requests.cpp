@@ -153,7 +153,6 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
   const auto now_ms = records_.records().now_ms();
   records_.put(section::reply, owner_ + id, serialize<message::StoredMessage>([&](auto kept) {
                  kept.setCreatedMillis(now_ms);
-                 kept.setDueMillis(now_ms + records_.environment().limits().reply_retention_ms);
                  kept.setType(request->getType());
                  kept.setRequest(request->getRequest());
                  set_result(kept, how.reply != nullptr);

@@ -46,6 +46,18 @@ void update_timer(partition_work& work, std::string_view name,
   work.latest_timer_set_ms = std::max(work.latest_timer_set_ms, timer->getCreatedMillis());
 }
 
+/// The record holds no expiry, so that a new retention time applies to the existing replies too.
+void update_kept_reply(partition_work& work, std::string_view name,
+                       std::optional<std::string_view> value, std::int64_t retention_ms) {
+  const auto scheduled = scheduled_name(section::reply, name);
+  if (work.timers.contains(scheduled)) --work.kept_replies;
+  if (!value) return work.timers.erase(scheduled);
+  ++work.kept_replies;
+  const auto created_ms = stored_message(*value)->getCreatedMillis();
+  work.timers.put(scheduled, created_ms + retention_ms, created_ms, name.size() + value->size());
+  work.latest_timer_set_ms = std::max(work.latest_timer_set_ms, created_ms);
+}
+
 void update_effect(partition_work& work, std::string_view name,
                    std::optional<std::string_view> value) {
   const auto queue = work.effects.try_emplace(std::string{effect_destination(name)}).first;
@@ -189,8 +201,10 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
     case section::request: update_tally(work.tally, key, value); return false;
     case section::timer: update_tally(work.tally, key, value); [[fallthrough]];
     case section::job:
-    case section::reply:
       update_timer(work, scheduled_name(key.section, key.name), value);
+      return value.has_value();
+    case section::reply:
+      update_kept_reply(work, key.name, value, reply_retention_ms_);
       return value.has_value();
     case section::effect:
       update_tally(work.tally, key, value);
@@ -318,6 +332,8 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
       add({aside.count, aside.bytes, aside.oldest_ms});
     work.flows.add_to(total.flows);
     total.timers += work.tally.count(work_kind::timer);
+    total.kept_replies += work.kept_replies;
+    total.kept_reply_bytes += work.timers.bytes();
     work.tally.add_to(total.types);
     for (const auto& [type, sample] : work.unknown_entity_types)
       total.unknown_entity_types.insert(type);

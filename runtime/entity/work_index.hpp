@@ -103,7 +103,8 @@ struct partition_work {
   bool keeps_messages = false;
   /// Copies of some of the channels' message records, by channel and number.
   std::map<std::string, std::map<std::uint64_t, std::string>, std::less<>> kept_messages = {};
-  schedule timers = {};  ///< Also the jobs and the kept replies, by scheduled_name().
+  schedule timers = {};            ///< Also the jobs and the kept replies, by scheduled_name().
+  std::uint64_t kept_replies = 0;  ///< Only these items of `timers` have a size.
   /// The pending effects by `SERVICE/EFFECT`. These items are due at once, and the relay postpones
   /// them by its monotonic clock.
   std::map<std::string, schedule, std::less<>> effects = {};
@@ -135,6 +136,8 @@ struct outbox_status {
   /// The serialized ParkRules of the partitions that have rules.
   std::map<std::uint32_t, std::string> park_rules = {};
   flow_totals flows = {};
+  std::uint64_t kept_replies = 0;
+  std::uint64_t kept_reply_bytes = 0;
 
   /// Returns the age of the oldest message at `now_ms`, or 0 if there is no message.
   std::uint64_t age_ms(std::int64_t now_ms) const {
@@ -147,10 +150,15 @@ class work_index {
   /// Returns the value of the record with a stored key.
   using record_getter = std::function<record_bytes(std::string_view stored_key)>;
 
-  /// `kinds` and `receivers` must outlive the index.
+  /// `kinds` and `receivers` must outlive the index. See service::keep_replies() for
+  /// `reply_retention_ms`.
   work_index(std::uint32_t partitions, const record_kinds& kinds,
-             std::span<const detail::receiver_info> receivers = {})
-      : kinds_(kinds), receivers_(receivers), partitions_(partitions) {}
+             std::span<const detail::receiver_info> receivers = {},
+             std::int64_t reply_retention_ms = 0)
+      : kinds_(kinds),
+        receivers_(receivers),
+        reply_retention_ms_(reply_retention_ms),
+        partitions_(partitions) {}
 
   /// Forgets the work of `partition`, and requests a scan of the local replica.
   void reset(std::uint32_t partition);
@@ -212,6 +220,7 @@ class work_index {
 
   const record_kinds& kinds_;
   std::span<const detail::receiver_info> receivers_;
+  std::int64_t reply_retention_ms_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;

@@ -24,6 +24,9 @@ const key_values service_keys{{"acknowledge", {"'async'", "'quorum'", "'all'"}},
                               {"read_lease", {"true"}},
                               {"clock_drift_ppm", {"100", "100000", "500000"}},
                               {"replicas", {"1", "2", "3", "3", "3", "4", "5"}},
+                              // The checkers expect that no key is forgotten before its retry.
+                              {"idempotency_seconds", {"100000000", "2147483647"}},
+                              {"idempotency_memory", {"'24MiB'", "'32MiB'"}},
                               {"coordinator", {"'client'"}}};
 const key_values lease_keys{
     {"safety", {"'heartbeat'", "'lease'"}}, {"missed_heartbeats", {"3", "10"}},
@@ -69,13 +72,17 @@ names replicated_tables(const cluster_file& file) {
 
 /// Draws the keys of a service that never change.
 void draw_layout(cluster_file& file, choices& draw, const std::string& table) {
+  // Clock jumps of up to 30 hours would expire keys of the default age.
+  file.shared[table]["idempotency_seconds"] = "31536000";
   draw_keys(file, draw, table,
             {{"replication", {"'leader-leader'", "'leaderless'"}},
              {"conflicts", {"'siblings'"}},
              {"partitions", {"2", "2", "3", "3", "4", "6"}}},
             0.5);
-  if (const auto many = draw.pick(table + ".many_partitions", 0, {13, 13, 32, 64}, 0.02))
+  if (const auto many = draw.pick(table + ".many_partitions", 0, {13, 13, 32, 64}, 0.02)) {
     file.shared[table]["partitions"] = std::to_string(many);
+    file.shared[table]["idempotency_memory"] = "'32MiB'";  // One partition may get all keys.
+  }
 }
 
 void draw_services(cluster_file& file, choices& draw) {

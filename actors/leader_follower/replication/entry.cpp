@@ -71,7 +71,7 @@ bool is_zero_copy(std::string_view value) {
 // Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
 // from large values.
 std::size_t encoded_words(const entry_content& content) {
-  std::size_t words = 17;
+  std::size_t words = 18;
   for (const auto& c : content.changes)
     words += 6 + words_for(c.key.size()) + (is_zero_copy(c.value) ? 0 : words_for(c.value.size()));
   for (const auto& o : content.outcomes) words += 4 + words_for(o.reply.size());
@@ -188,13 +188,16 @@ class entry_builder final : public capnp::MessageBuilder {
 
 }  // namespace
 
-log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content) {
+log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content,
+                       const idempotency_limits& keys) {
   entry_builder message{encoded_words(content)};
   auto root = message.initRoot<message::LogEntry>();
   root.setIndex(index.value);
   root.setEpoch(epoch.value);
   root.setCreatedMillis(content.created_ms);
   root.setLeader(content.leader.value);
+  root.setIdempotencySeconds(keys.age_seconds);
+  root.setIdempotencyBytes(keys.bytes);
   root.setAssignmentVersion(content.assignment_version);
   if (!content.async_requests.empty())
     encode_async_requests(

@@ -5,6 +5,7 @@
 
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/replica/idempotency_cache.hpp"
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
 #include "runtime/service/request_changes.hpp"
@@ -77,7 +78,9 @@ struct entry_content {
   }
 };
 
-log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content);
+/// Encodes an entry. Each replica trims its idempotency keys to `keys` when it applies the entry.
+log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_content& content,
+                       const idempotency_limits& keys = {});
 
 /// Reads an encoded log entry without copying the bytes.
 class entry_reader {

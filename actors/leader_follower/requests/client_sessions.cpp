@@ -52,14 +52,19 @@ void client_sessions::open_or_advance(session_id session, request_sequence first
 }
 
 void client_sessions::record(session_id session, request_sequence sequence, std::string reply,
-                             log_index index) {
+                             log_index index, std::int64_t time_ms) {
   if (is_idempotency_session(session)) {
     const auto outcome = idempotent_outcome::decode(reply);
     idempotency_keys_.insert(session.value,
-                             {outcome.user, index.value, outcome.reply.size(), std::move(reply)});
+                             {outcome.user, time_ms, reply.size(), std::move(reply)});
   } else if (contains(session)) {
     clients_.put(session, sequence, std::move(reply), index.value);
   }
+}
+
+void client_sessions::trim_keys(std::int64_t time_ms, const idempotency_limits& limits) {
+  idempotency_keys_.expire(time_ms, limits.age_ms());
+  idempotency_keys_.shrink_to(limits.bytes);
 }
 
 void client_sessions::save(std::string& to) const {
@@ -79,17 +84,18 @@ void client_sessions::save(std::string& to) const {
     put_session(session.value, s.first_open, s.last_used, s.replies.size());
     for (const auto& [sequence, reply] : s.replies) put_reply(sequence, reply);
   }
-  for (const auto& [key, cached] : idempotency_keys_) {
-    put_session(key, idempotent_outcome::sequence, cached.time, 1);
-    put_reply(idempotent_outcome::sequence, cached.result);
-  }
+  idempotency_keys_.for_each(
+      [&](std::uint64_t key, std::int64_t time_ms, const std::string& outcome) {
+        put_session(key, idempotent_outcome::sequence, static_cast<std::uint64_t>(time_ms), 1);
+        put_reply(idempotent_outcome::sequence, outcome);
+      });
 }
 
 bool client_sessions::load(std::string_view from) {
   while (!from.empty()) {
     if (from.size() < 28) return false;
     const session_id session{get_u64(from.data())};
-    const auto last_used = get_u64(from.data() + 16);
+    const auto last_used = get_u64(from.data() + 16);  // A log index, or the time of a key.
     const bool is_client = !is_idempotency_session(session);
     if (is_client) {
       clients_.touch(session, last_used);
@@ -105,7 +111,8 @@ bool client_sessions::load(std::string_view from) {
       if (length > from.size() ||
           (is_client && !clients_.find(session)->replies.is_newest(sequence)))
         return false;
-      record(session, sequence, std::string{from.substr(0, length)}, {last_used});
+      record(session, sequence, std::string{from.substr(0, length)}, {last_used},
+             static_cast<std::int64_t>(last_used));
       from.remove_prefix(length);
     }
   }

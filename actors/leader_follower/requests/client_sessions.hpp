@@ -10,6 +10,10 @@
 /// a second outcome, of an artificial session that is derived from the key. The table keeps these
 /// outcomes in an idempotency_cache, so a retry is deduplicated even from another session or node.
 ///
+/// Only the log decides which keys are forgotten: each entry carries its time and its leader's
+/// limits. If a replica used its own settings or clock, the tables would differ while a change of
+/// the settings reaches the nodes.
+///
 /// Source: Raft thesis (Ongaro 2014), 6.3.
 
 #include "actors/replica/idempotency_cache.hpp"
@@ -73,7 +77,12 @@ class client_sessions {
   /// `first_open`, the lowest sequence number for which the client still awaits a reply. `index` is
   /// the index of the log entry being applied.
   void open_or_advance(session_id session, request_sequence first_open, log_index index);
-  void record(session_id session, request_sequence sequence, std::string reply, log_index index);
+  /// Stores a reply of the log entry `index`. Only an idempotency key needs the entry's `time_ms`.
+  void record(session_id session, request_sequence sequence, std::string reply, log_index index,
+              std::int64_t time_ms = 0);
+  /// Forgets the idempotency keys beyond `limits`. Both arguments must come from a log entry.
+  void trim_keys(std::int64_t time_ms, const idempotency_limits& limits);
+  idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
 
   std::size_t size() const;
 
@@ -87,8 +96,8 @@ class client_sessions {
   using table = session_table<std::string, size_of>;
 
   std::size_t sessions_max_;
-  // Separate tables keep idempotency keys from evicting clients. The logical time is the log index.
-  table clients_;
+  // Separate tables keep idempotency keys from evicting clients.
+  table clients_;  ///< The logical time is the log index.
   idempotency_cache<std::string> idempotency_keys_;
 };
 

@@ -218,8 +218,9 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
 /// Adds the outcome of the key's artificial session to the log entry being built.
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
-  auto bytes =
-      idempotent_outcome{request.getUser(), fingerprint_of(request), kept_reply(reply)}.encode();
+  auto bytes = idempotent_outcome{request.getUser(), fingerprint_of(request),
+                                  kept_reply(reply, group_.limits.idempotency)}
+                   .encode();
   bytes_ += bytes.size();
   uncommitted_.add(
       request_outcome{idempotency_session(key), idempotent_outcome::sequence, std::move(bytes)},

@@ -7,12 +7,14 @@
 
 namespace understudy::multi_writer {
 
-void executed_requests::record_entry(const crdt::dot& entry, const request_metadata& metadata) {
+void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
+                                     const request_metadata& metadata) {
   const auto key = metadata.idempotency_key;
   if (key == 0) return;
   outcome stored{{.text = {}, .body = std::string{metadata.reply}}, entry, metadata.fingerprint};
-  idempotency_keys_.insert(key,
-                           {metadata.user, ++key_count_, metadata.reply.size(), std::move(stored)});
+  idempotency_keys_.insert(key, {metadata.user, written_at.ms(),
+                                 sizeof stored + metadata.reply.size(), std::move(stored)});
+  idempotency_keys_.shrink_to(limits_.idempotency.bytes);
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,

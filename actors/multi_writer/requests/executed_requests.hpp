@@ -7,6 +7,7 @@
 ///
 /// A retry under an idempotency key can arrive at any replica. The table therefore learns such
 /// replies from the applied entries (request_metadata.hpp), and keeps them in an idempotency_cache.
+/// Each replica forgets keys on its own, because they are no part of the replicated state.
 ///
 /// Invariant: every evicted request has a timestamp of at most `evicted_until_`, and a request is
 /// first sent before its entry gets a timestamp. An unknown request that was first sent after
@@ -27,7 +28,7 @@ class executed_requests {
   struct bounds {
     std::size_t sessions_max = 16'384;
     std::size_t bytes_max = 64u << 20;  ///< The total size of the replies of all sessions.
-    std::size_t idempotency_bytes_max = 8u << 20;
+    idempotency_limits idempotency = {};
   };
   struct outcome {
     reply_cache::cached_reply reply;
@@ -42,11 +43,16 @@ class executed_requests {
   };
 
   executed_requests() = default;
-  explicit executed_requests(bounds limits)
-      : limits_(limits), idempotency_keys_(limits.idempotency_bytes_max) {}
+  explicit executed_requests(bounds limits) : limits_(limits) {}
 
   /// Records the reply of a local or remote entry, if the entry's request had an idempotency key.
-  void record_entry(const crdt::dot& entry, const request_metadata& metadata);
+  void record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
+                    const request_metadata& metadata);
+  /// Forgets the idempotency keys that are too old at the cluster time `now_ms`.
+  void expire_keys(std::int64_t now_ms) {
+    idempotency_keys_.expire(now_ms, limits_.idempotency.age_ms());
+  }
+  idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
   /// Records the outcome of a fresh request. `now` is the replica's latest timestamp.
   void record_outcome(session_id session, request_sequence sequence, outcome stored,
                       crdt::hlc_timestamp now);
@@ -81,8 +87,7 @@ class executed_requests {
   bounds limits_;
   /// The logical time of a session is the timestamp of the session's newest outcome.
   session_table<outcome, size_of> sessions_;
-  idempotency_cache<outcome> idempotency_keys_;  ///< The logical time is `key_count_`.
-  std::uint64_t key_count_ = 0;
+  idempotency_cache<outcome> idempotency_keys_;
   crdt::hlc_timestamp evicted_until_;
 };
 

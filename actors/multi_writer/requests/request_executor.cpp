@@ -295,7 +295,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   fits ? std::string_view{body_} : std::string_view{},
                                   idempotency.idempotency_key,
                                   idempotency.fingerprint,
-                                  kept_reply(ran.reply),
+                                  kept_reply(ran.reply, group_.limits.idempotency),
                                   request.getUser()};
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);

@@ -135,7 +135,7 @@ result<log_replayer::replayed_batch> log_replayer::replay_batch(std::string_view
         found.range.last = next.id.number;
         found.blocked = found.blocked || *applied == crdt::apply_outcome::missing_dependencies;
         if (const auto metadata = decode_metadata(next.metadata))
-          requests_.record_entry(next.id, *metadata);
+          requests_.record_entry(next.id, next.timestamp, *metadata);
         return true;
       });
   if (!read) return read.error();

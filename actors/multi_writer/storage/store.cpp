@@ -196,7 +196,7 @@ crdt::dot store::write(const crdt::request_view& view, const request_metadata* m
   entry_.changes = view.changes(entry_.id, std::move(entry_.changes));
   if (metadata) {
     encode(*metadata, entry_.changes, entry_.metadata);
-    requests_.record_entry(entry_.id, *metadata);
+    requests_.record_entry(entry_.id, entry_.timestamp, *metadata);
   }
   write_entry();
   if (batch_->size() >= limits_.entry_batch_bytes) flush_batch();
@@ -286,7 +286,7 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   publish_changes(remote);
   if (const auto metadata = decode_metadata(remote.metadata);
       metadata && !mutant(bug::remote_execution_ignored))
-    requests_.record_entry(remote.id, *metadata);
+    requests_.record_entry(remote.id, remote.timestamp, *metadata);
   // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
   // the entry's request cannot be recognized.
   if (remote.node == node_)

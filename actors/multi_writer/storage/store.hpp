@@ -110,7 +110,10 @@ class store {
   }
 
   store(const ports& node_ports, std::string node, const limits& sizes)
-      : node_(std::move(node)), limits_(sizes), random_(node_ports.random) {}
+      : node_(std::move(node)),
+        limits_(sizes),
+        random_(node_ports.random),
+        requests_(executed_requests::bounds{.idempotency = sizes.idempotency}) {}
   status recover(const ports& node_ports, const group& replica_group);
   void reset_after_merge();
   bool may_have_merged_own_entries() const;

@@ -168,6 +168,9 @@ void print_outboxes(cluster_status::Reader cluster) {
     sum_outboxes(statuses, name, sum);
     print_line("{}: {} messages in the outbox (oldest {} ms), {} timers, {} dead letters", name,
                sum.getMessages(), sum.getOldestMillis(), sum.getTimers(), sum.getDeadLetters());
+    if (sum.getKeptReplies() > 0)
+      print_line("  {} late replies are kept ({} bytes)", sum.getKeptReplies(),
+                 sum.getKeptReplyBytes());
     std::vector<std::string> largest;
     for (const auto each : sum.getTypes().asReader())
       if (largest.size() < 5)

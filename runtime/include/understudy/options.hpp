@@ -27,8 +27,8 @@ struct submit_options {
   /// A client-chosen key that deduplicates requests, or the hash of such a key. 0 means no key. A
   /// batch with a key must have exactly one request. Of all requests with the same key for the same
   /// entity or records, through any node, the service executes only the first and returns the
-  /// cached reply for the rest. The guarantee lasts until the replicas evict the key from their
-  /// reply cache (see idempotency_cache.hpp). A reply of more than 128 KiB is not cached, and a
+  /// cached reply for the rest. The guarantee lasts until the service forgets the key (the
+  /// settings `idempotency_seconds` and `idempotency_memory`). A large reply is not cached, and a
   /// retry then has the outcome `unknown`.
   std::uint64_t idempotency_key = 0;
   /// Makes a write conditional, like HTTP's If-Match (leader-follower only). The request is

@@ -116,7 +116,7 @@ class service {
   }
 
   /// Sets for how long a client can fetch the reply to an open request after the entity has
-  /// replied. The default is one day.
+  /// replied. The default is one day. The time also applies to the replies that are already kept.
   service& keep_replies(std::chrono::milliseconds length) {
     reply_retention_ = length;
     return *this;

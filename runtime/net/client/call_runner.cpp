@@ -81,6 +81,14 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
                 std::variant<routed_call, attempt_result> routing) -> kj::Promise<attempt_result> {
         auto* routed = std::get_if<routed_call>(&routing);
         if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
+        const auto now = kj::systemPreciseMonotonicClock().now();
+        if (!is_in_doubt_) sent_at_ = now;
+        // The second half of the key's age is left for the retry to reach the leader.
+        if (routed->resend == resend_rule::deduplicated &&
+            now - sent_at_ > routed->key_age.count() * kj::SECONDS / 2)
+          return final_rejection(
+              message::Reason::TIMED_OUT,
+              "a retry could outlast the service's idempotency_seconds: " + last_error_);
         resend_ = routed->resend;
         // The first attempt does not wait for a late reply, so that other calls can start. A later
         // attempt must end before its node looks like a node that has failed.

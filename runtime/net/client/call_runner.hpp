@@ -38,6 +38,8 @@ class call_runner {
   resend_rule resend_ = resend_rule::read;
   std::function<void()> on_accepted_;  ///< Null once it has been called.
   bool is_in_doubt_ = false;
+  /// The start of the first attempt in doubt, or else of the latest attempt.
+  kj::TimePoint sent_at_ = kj::origin<kj::TimePoint>();
   unsigned failures_ = 0;
   unsigned lost_connections_ = 0;
   std::string last_error_;

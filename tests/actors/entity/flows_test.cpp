@@ -204,6 +204,23 @@ TEST(AloneEntity, CancelsAllTimersAndLimitsItsOpenRequests) {
   EXPECT_THAT(it.call<Ask>().error_message(), HasSubstr("open_requests_max"));
 }
 
+TEST_F(OpenRequest, LeavesAReplyThatIsCountedAndFollowsTheCurrentRetention) {
+  call<Ask>({"desk", "k"});
+  call<Release>({"desk", "k"}, text("yes"));
+  const auto definition = flows_service<>();
+  us::entities::work_index index{1, definition.kinds(), {}, /*reply_retention_ms=*/5};
+  const auto name = names(section::reply).at(0);
+  const us::entities::hidden_key key{0, section::reply, name};
+  const std::string value{*records_.get(key.stored())};
+  for (int i = 0; i < 2; ++i) index.update(0, key, value, {});
+  EXPECT_EQ(index.status().kept_replies, 1u);
+  EXPECT_EQ(index.status().kept_reply_bytes, name.size() + value.size());
+  EXPECT_EQ(index.with(0, [](auto& work) { return work.timers.next_wake_ms(); }),
+            records_.time_ms + 5);
+  index.update(0, key, std::nullopt, {});
+  EXPECT_EQ(index.status().kept_replies + index.status().kept_reply_bytes, 0u);
+}
+
 TEST_F(OpenRequest, IsFoundByARetryWithoutTheReplyCache) {
   const us::entities::invoke_parts keyed{.entity = "desk", .key = "k", .idempotency_key = 7};
   const auto first = call<Ask>(keyed);

@@ -77,6 +77,7 @@ class RequestLimits : public testing::TestWithParam<us::replication_pattern> {
     options.configure = [](us::cluster_config& config) {
       config.link.max_frame = 1u << 20;
       config.log.snapshot_bytes = 256u << 10;
+      config.services.front().idempotency_age = 10s;
     };
     return courier_cluster{options,
                            [make] { return us::app{.name = "test", .services = {make()}}; }};
@@ -159,13 +160,23 @@ TEST_P(RequestLimits, ScopeAnIdempotencyKeyToTheEntity) {
   EXPECT_THAT(add(0, 6).error_message(), HasSubstr("a different request"));
 }
 
+TEST_P(RequestLimits, ForgetAnIdempotencyKeyWithoutFurtherWrites) {
+  auto cluster = cluster_of(padding_service);
+  const us::submit_options keyed{.idempotency_key = 7};
+  EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 1u);
+  cluster.advance(8s);
+  EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 1u);
+  cluster.advance(14s);
+  EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 2u);
+}
+
 TEST_P(RequestLimits, ExecuteARequestOnceEvenIfItsReplyIsTooLargeToKeep) {
   auto cluster = cluster_of(padding_service);
   const us::submit_options keyed{.idempotency_key = 7};
   EXPECT_TRUE(call_pad(cluster, "k", 200'000, keyed).done());
   const auto retry = call_pad(cluster, "k", 200'000, keyed);
   EXPECT_EQ(retry.outcome(), us::outcome_kind::unknown);
-  EXPECT_THAT(retry.error_message(), HasSubstr("exceeded 131072 bytes"));
+  EXPECT_THAT(retry.error_message(), HasSubstr("too large and was not kept"));
   EXPECT_EQ(call_pad(cluster, "k", 1).reply().getSent(), 2u);
   EXPECT_TRUE(call_pad(cluster, "other", 1, keyed).done()) << "other records are another scope";
 }

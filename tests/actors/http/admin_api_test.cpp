@@ -26,7 +26,8 @@ TEST_F(AdminApi, ReturnsStatusInTheDocumentedFormat) {
       "\"members\":[],\"members_committed\":false,\"sync_interval_ms\":0,\"partition\":0,"
       "\"partitions\":1,\"leader_partitions\":0,\"leaderless_partitions\":0,\"disk_full\":false,"
       "\"peer_disks_full\":false,\"caught_up\":true,\"stored_partitions\":1,\"last_epoch\":0,"
-      "\"incomplete\":false,\"electing\":false,\"cannot_commit\":false,\"quorum_lost\":false}],"
+      "\"incomplete\":false,\"electing\":false,\"cannot_commit\":false,\"quorum_lost\":false,"
+      "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0}],"
       "\"version\":\"" +
           std::string{understudy::version()} + "\"");
 }

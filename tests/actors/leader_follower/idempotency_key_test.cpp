@@ -53,10 +53,12 @@ TEST_F(Execution, OnlyExecutedWritesConsumeIdempotencyKey) {
   EXPECT_EQ(text(write(session, 3, 5)), "done 5");
 }
 
-/// Stores the reply for the idempotency key `key` of `user`, at the log index `key`.
+/// Stores the reply for the idempotency key `key` of `user`, at the time `key`, within 8 MiB.
 void record_key(client_sessions& table, std::uint64_t key, std::uint32_t user, std::size_t bytes) {
   table.record(idempotency_session(key), idempotent_outcome::sequence,
-               idempotent_outcome{user, 0, std::string(bytes, 'x')}.encode(), {key});
+               idempotent_outcome{user, 0, std::string(bytes, 'x')}.encode(), {key},
+               static_cast<std::int64_t>(key));
+  table.trim_keys(0, {.bytes = 8u << 20});
 }
 
 bool has_key(const client_sessions& table, std::uint64_t key) {
@@ -67,7 +69,7 @@ TEST(ClientSessions, IdempotencyKeysDoNotEvictClientSessions) {
   client_sessions table{1};
   const session_id client{5};
   table.open_or_advance(client, {1}, {1});
-  for (std::uint64_t key = 1; key <= 65'537; ++key) record_key(table, key, 1, 5);
+  for (std::uint64_t key = 1; key <= 32'769; ++key) record_key(table, key, 1, 256 - 132);
   EXPECT_TRUE(table.contains(client));
   EXPECT_FALSE(has_key(table, 1)) << "the oldest key is evicted";
   EXPECT_TRUE(has_key(table, 2));
@@ -92,6 +94,41 @@ TEST(ClientSessions, EvictTheKeysOfTheLargestUserAlsoAfterASnapshot) {
     replica->save(results[replica == &loaded]);
   }
   EXPECT_TRUE(results[0] == results[1]);
+}
+
+TEST(ClientSessions, KeepTheAgeOfKeysInASnapshot) {
+  client_sessions table, loaded;
+  record_key(table, 1000, 1, 5);
+  record_key(table, 2000, 2, 5);
+  record_key(table, 3000, 1, 5);
+  std::string saved;
+  table.save(saved);
+  ASSERT_TRUE(loaded.load(saved));
+  EXPECT_EQ(loaded.key_usage(5000).oldest_age_ms, 4000);
+  loaded.trim_keys(5000, {.age_seconds = 2});
+  EXPECT_EQ(loaded.size(), 1u);
+  EXPECT_TRUE(has_key(loaded, 3000));
+}
+
+TEST_F(Execution, OnlyTheLimitsInTheLogForgetIdempotencyKeys) {
+  replica_group.limits.idempotency.age_seconds = 1;
+  const auto keeps_key_after = [this](const idempotency_limits& limits) {
+    entry_content content;
+    content.created_ms = 11'000;
+    store.append(encode_entry(next(), {1}, content, limits));
+    store.commit_up_to(store.log->last_index());
+    return store.sessions.key_usage(0).bytes > 0;
+  };
+  const auto session = open();
+  idempotency_key = 77;
+  write(session, 1, 5);
+  flush_batch(true);
+  EXPECT_TRUE(keeps_key_after({.age_seconds = 20}));
+  EXPECT_FALSE(keeps_key_after({.age_seconds = 5}));
+  EXPECT_EQ(text(write(session, 2, 6)), "done 6") << "a forgotten key counts as new";
+  flush_batch(true);
+  EXPECT_TRUE(keeps_key_after({.bytes = 1000}));
+  EXPECT_FALSE(keeps_key_after({.bytes = 100}));
 }
 
 TEST_F(Execution, RevisionIsStableUntilRecordChanges) {

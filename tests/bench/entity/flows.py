@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures open requests, inspection and tables with three node processes of the test programs `flows` and `chat`.
+"""Measures open requests, inspection and tables with three node processes of the test programs `flows`, `chat` and `counter`.
 
-Usage: tests/bench/entity/flows.py BUILD_DIRECTORY [waiters] [million] [rows] [fan_out] [watchers] [rocksdb]
+Usage: tests/bench/entity/flows.py BUILD_DIRECTORY [waiters] [million] [rows] [fan_out] [watchers] [rocksdb] [keys]
 
 Requires wrk. Each measurement starts a new cluster with the profile lan and fsync.
 """
@@ -57,10 +57,15 @@ def wrk(cluster, path, body, seconds=3, keys=1_000_000):
     script = cluster.directory / "load.lua"
     script.write_text(f"math.randomseed({random.getrandbits(30)})\nrequest = function() local key = math.random({keys}) - 1; "
                       f"return wrk.format('POST', {lua(BASE + path)}, nil, {lua(body)}) end\n")
+    return float(re.search(r"Requests/sec:\s*(\S+)", run_wrk(cluster, script, seconds))[1])
+
+
+def run_wrk(cluster, script, seconds):
+    """Returns the output of wrk, or exits if a request has failed."""
     output = subprocess.run(["wrk", "-t1", "-c64", f"-d{seconds}s", "--timeout=10s", "-s", script, cluster.url("a")], stdout=subprocess.PIPE, text=True).stdout
     if re.search("Non-2xx|Socket errors", output):
         sys.exit("some requests failed:\n" + output)
-    return float(re.search(r"Requests/sec:\s*(\S+)", output)[1])
+    return output
 
 
 def fill(client, key, count):
@@ -209,8 +214,23 @@ def rocksdb():
         print(f"reading 100 such rows: median {statistics.median(client.latencies):.1f} ms, p99 {p99(client.latencies):.1f} ms; at most {max(peaks)} MiB resident")
 
 
+def keys():
+    """A million calls with idempotency keys go to 1,000 counters. A full node still overwrites, so new counters must fit too."""
+    with running(12, node_settings='memory_max = "128MiB"', program="bin/counter", service="counter") as cluster:
+        path, script, calls = "/api/v1/services/counter/counter/", cluster.directory / "keys.lua", 0
+        while calls < 1_000_000:
+            script.write_text(f"local n = 0\nrequest = function() n = n + 1; return wrk.format('POST', '{path}' .. n % 1000 .. '/Add', "
+                              f"""{{['Idempotency-Key'] = '{calls}-' .. n}}, '{{"amount":1}}') end\n""")
+            calls += int(re.search(r"(\d+) requests in", run_wrk(cluster, script, 10))[1])
+            Client(cluster).call(f"{path}new{calls}/Add", {"amount": 1})
+            used = [json.loads(cluster.get(node, "/api/v1/status"))["memory"]["used"] >> 20 for node in "abc"]
+            own = status(cluster)["services"][0]
+            print(f"{calls} keyed calls, none refused: {used} MiB used, {own['idempotency_bytes'] >> 10} KiB of keys, "
+                  f"the oldest {own['idempotency_oldest_ms']} ms", flush=True)
+
+
 if __name__ == "__main__":
-    measurements = {each.__name__: each for each in (waiters, million, rows, fan_out, watchers, rocksdb)}
+    measurements = {each.__name__: each for each in (waiters, million, rows, fan_out, watchers, rocksdb, keys)}
     if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(measurements):
         sys.exit(__doc__)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

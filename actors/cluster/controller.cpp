@@ -197,7 +197,9 @@ class controller final : public node_actor {
         watchdog_.update(next.view, reports, room_, node().move_budget->bytes_per_second(), now());
     room_.stuck_moves.clear();
     for (const auto& each : stuck) room_.stuck_moves.insert(each.replica);
-    publish_notices(reconcile(next.view, reports, absent_nodes(next.view), room_), stuck);
+    const auto absent = absent_nodes(next.view);
+    publish_notices(reconcile(next.view, reports, absent, room_), stuck);
+    for (const auto& each : absent) log_abandoned_hand_overs(each.first, next.view);
     --next.view.version;
     if (next == *state_) return finish_step();
     ++next.view.version;
@@ -304,6 +306,27 @@ class controller final : public node_actor {
   }
 
   // -- Output
+
+  /// Warns of each service in which `next` gives up the writes that only the node `absent` has. The
+  /// warning precedes the commit, whose outcome this controller may never learn.
+  void log_abandoned_hand_overs(node_id absent, const cluster_view& next) const {
+    if (const auto* entry = next.find(absent);
+        entry && entry->membership != node_membership::leaving)
+      return;
+    for (const auto& [service, group] : state_->view.placements) {
+      if (group.kind != group_kind::multi_writer) continue;
+      for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+        const auto& before = group.partitions[i];
+        const auto* row = next.find_assignment(service, i);
+        if (row == nullptr || row->involves(absent) ||
+            (!before.has_replica(absent) && std::ranges::count(before.retiring, absent) == 0))
+          continue;
+        node().ports.log->write(severity::warning, "hand_over_abandoned",
+                                {{"service", service}, {"peer", node().name_of(absent)}});
+        break;
+      }
+    }
+  }
 
   void publish_notices(const plan& planned, const std::vector<stuck_move>& stuck) {
     std::vector<notice> notices;

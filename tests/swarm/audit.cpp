@@ -5,16 +5,14 @@ namespace {
 
 tally_promises promises_of(deployment& cluster, const std::string& service) {
   const auto pattern = cluster.config().find_service(service)->replication;
-  return {
-      .pattern = pattern,
-      .keeps_commits = cluster.keeps_commits(service),
-      .keeps_async_writes =
-          pattern != replication_pattern::leader_follower && !cluster.damage.has_lost_disk &&
-          // docs/operate/scaling.md: a node that is removed while unreachable hands nothing over.
-          (!cluster.damage.has_removed_node || cluster.damage.faults.empty()),
-      .has_fresh_reads = !cluster.ever(service, [&](const service_config& each) {
-        return each.read_lease && each.clock_drift_ppm < cluster.damage.drift_ppm;
-      })};
+  return {.pattern = pattern,
+          .keeps_commits = cluster.keeps_commits(service),
+          .keeps_async_writes = pattern != replication_pattern::leader_follower &&
+                                !cluster.damage.has_lost_disk &&
+                                !cluster.damage.abandoned_hand_overs.contains(service),
+          .has_fresh_reads = !cluster.ever(service, [&](const service_config& each) {
+            return each.read_lease && each.clock_drift_ppm < cluster.damage.drift_ppm;
+          })};
 }
 
 template <class Reply>

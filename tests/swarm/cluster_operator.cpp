@@ -149,7 +149,6 @@ void cluster_operator::drain() {
 
 void cluster_operator::remove() {
   const auto name = any_member();
-  cluster_.damage.has_removed_node = true;
   send("remove " + name, [&](auto command) { command.setRemove(name); });
 }
 

@@ -201,10 +201,22 @@ void deployment::supervise() {
       node.start();
     if (damage.recovering.contains(name)) check_recovered(node);
   }
-  world_.after(config().timing.election_timeout_min, [this] { supervise(); });
+  world_.after(config().timing.election_timeout_min, [this, since = world_.now()] {
+    record_abandoned_hand_overs(since);
+    supervise();
+  });
 }
 
 // -- Damage
+
+/// Runs periodically, because the timeline keeps only its newest entries.
+void deployment::record_abandoned_hand_overs(duration since) {
+  const auto& entries = world_.timeline().entries();
+  for (auto each = entries.rbegin(); each != entries.rend() && each->time >= since; ++each)
+    for (const auto& service : config().services)
+      if (each->message.starts_with("hand_over_abandoned service=" + service.name + " "))
+        damage.abandoned_hand_overs.insert(service.name);
+}
 
 void deployment::check_recovered(sim::node& node) {
   if (!node.running() || node.paused() || world_.now() < damage.recovering.at(node.name())) return;

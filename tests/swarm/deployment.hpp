@@ -30,7 +30,9 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
-  bool has_removed_node = false;
+  /// The services that have given up the writes of a node that was removed while unreachable
+  /// (docs/operate/scaling.md).
+  std::set<std::string> abandoned_hand_overs;
   /// True after a forced recovery, or the rollback of a disk image that no peer may have noticed.
   bool has_lost_commits = false;
   /// True if such a rollback has given an epoch two leaders, after which nothing is promised.
@@ -91,6 +93,7 @@ class deployment {
   void add_checks();
   std::optional<std::string> check_replica(sim::node& host, const inspectable& replica);
   void supervise();
+  void record_abandoned_hand_overs(duration since);
   void check_recovered(sim::node& node);
 
   bool has_tight_limits_;

@@ -29,9 +29,8 @@ void forwarded_requests::submit(const frame& batch, const sender& from) {
   const auto header = opened.body<message::SubmitBatch>();
   const session_id session{header.getSession()};
   replies_.advance(session, {header.getFirstPending()});
-  // Time out 5% early, so that the outcome reaches the client before the client's own timeout.
-  const std::chrono::milliseconds timeout{header.getTimeoutMillis() -
-                                          header.getTimeoutMillis() / 20};
+  std::chrono::milliseconds timeout{header.getTimeoutMillis()};
+  timeout -= std::chrono::floor<std::chrono::milliseconds>(timeout_margin(timeout));
   const auto requests = header.getRequests();
   for (unsigned i = 0; i < requests.size(); ++i) {
     pending request{from, session, {requests[i].getSequence()}, batch, i, timeout};

@@ -50,6 +50,10 @@ class forwarded_requests {
   /// Sends the outcome of the pending request `id` to the client, and caches the outcome.
   void finish(request_sequence id, reply_cache::cached_reply outcome);
 
+  /// Returns how much earlier than its client a request times out, so that the outcome reaches the
+  /// client in time.
+  static duration timeout_margin(duration timeout) { return timeout / 20; }
+
  private:
   void send_reply(const pending& request, const reply_cache::cached_reply& reply) const;
 

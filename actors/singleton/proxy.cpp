@@ -147,7 +147,9 @@ class proxy final : public node_actor {
       finish(sequence, error_reply(Outcome::UNKNOWN, Reason::TIMED_OUT,
                                    "request timed out: the singleton's instance did not reply"));
     send_waiting();
-    after(config_.heartbeat / 2, [this] { check_timeouts(); });
+    // A rejection that misses the client's own timeout would leave the outcome unknown.
+    const auto margin = forwarded_requests::timeout_margin(node().timing.request_timeout);
+    after(std::min<duration>(config_.heartbeat, margin) / 2, [this] { check_timeouts(); });
   }
 
   void finish(request_sequence sequence, reply_cache::cached_reply result) {

@@ -36,6 +36,15 @@ TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
   }
 }
 
+TEST(Findings, ACallToASingletonWithoutAnInstanceIsRejectedAlthoughHeartbeatsAreRare) {
+  auto plan = plan_for(
+      "abc",
+      {{"service.kv", {}}, {"singleton.desk", {}}, {"timing", {{"heartbeat_timeout_ms", "6000"}}}});
+  plan.work = {"singleton"};
+  plan.starts_early = true;
+  expect_no_finding(plan, 1);
+}
+
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};

@@ -7,6 +7,7 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/simulation/incarnation.hpp"
+#include "tests/swarm/exceptions.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -93,12 +94,12 @@ void deployment::add_checks() {
 std::optional<std::string> deployment::check_replica(sim::node& host, const inspectable& replica) {
   const auto state = replica.view();
   const auto suffix = [&] { return " (" + std::string{state.service} + ")"; };
-  if (state.role == "candidate" && !damage.has_lost_commits &&
-      state.service != metadata_group_name) {
+  if (state.role == "candidate" && state.service != metadata_group_name) {
     const auto* first = config().find_node(host.name());
     const auto& own = machines.at(host.name());
     if (state.witness || (first && first->priority == 0 && !own.has_changed_file &&
-                          own.file.nodes.at(host.name()).contains("priority")))
+                          own.file.nodes.at(host.name()).contains("priority") &&
+                          !may_ignore_priority_zero(*host.context()->view(), state.service)))
       return "a witness or a node with priority 0 campaigns" + suffix();
   }
   // A leader does not count the time in its handlers against its followers.

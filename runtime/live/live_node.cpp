@@ -160,8 +160,7 @@ status live_node::connect(node_context& context, const cluster_config& cluster,
   }
   context.ports.busy_heartbeat = heartbeat_ = std::make_shared<live_busy_heartbeat>();
   if (!options.local) {
-    context.ports.network =
-        std::make_shared<link_network>(context.nodes(), context.id, cluster.link);
+    context.ports.network = std::make_shared<link_network>(context, cluster.link);
     return start_links(cluster, self_config);
   }
   context.ports.network = local_ = options.local;

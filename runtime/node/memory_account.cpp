@@ -17,11 +17,11 @@ constexpr std::size_t replica_share_bytes = 64u << 10;
 }  // namespace
 
 const char* memory_use_name(memory_use use) {
-  constexpr std::array names{"connections",      "peer_handshakes",     "http_handshakes",
-                             "http_logins",      "http_bodies",         "http_responses",
-                             "json_replies",     "frontend_handshakes", "frontend_logins",
-                             "frontend_buffers", "waiting_requests",    "replication",
-                             "replies"};
+  constexpr std::array names{
+      "connections",     "peer_handshakes",  "http_handshakes",  "http_logins",
+      "http_bodies",     "http_responses",   "json_replies",     "frontend_handshakes",
+      "frontend_logins", "frontend_buffers", "waiting_requests", "replication",
+      "links",           "replies"};
   static_assert(names.size() == memory_use_count);
   return names[static_cast<std::size_t>(use)];
 }
@@ -34,10 +34,14 @@ memory_account::memory_account(std::uint64_t node_limit)
 }
 
 /// The account gets half. The other half is for what no claim counts: the running handler, the
-/// copies in logs and links, and freed memory that the allocator has not returned yet.
+/// copies in logs, and freed memory that the allocator has not returned yet.
+///
+/// Gaps between records may take half of the headroom for good (rules::memory_room()). Up to there,
+/// the pool keeps the size that it has on a full node, so that large values stay readable.
 void memory_account::fit_to(std::uint64_t free_bytes) {
   const std::uint64_t shares = memory_use_count * guaranteed_;
-  pool_ = static_cast<std::int64_t>(std::max(free_bytes / 2, shares) - shares);
+  const auto half = free_bytes / 2;
+  pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
 }
 
 std::size_t memory_account::size() const {
@@ -59,6 +63,7 @@ std::size_t memory_account::bound(memory_use use) const {
     case frontend_buffers: return std::min<std::uint64_t>(node_limit_ / 8, 1u << 30);
     case connections:
     case json_replies: return node_limit_ / 8;
+    case links: return node_limit_ / 4;
     case replies: return node_limit_ / 16;
     case replication: break;  // Each replica has a bound of its own.
   }

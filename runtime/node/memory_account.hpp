@@ -36,6 +36,7 @@ enum class memory_use {
   frontend_buffers,     ///< The input, output and sessions of a frontend's clients.
   waiting_requests,     ///< Requests that wait for their turn.
   replication,          ///< Writes and requests that wait for other replicas.
+  links,                ///< Frames that are queued for other nodes.
   replies               ///< Replies that wait for a commit or for the network.
 };
 inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::replies) + 1;

@@ -212,8 +212,12 @@ batch_limits commit_pipeline::current_limits() const {
   const auto& log = self_->log();
   const auto batch_bytes = self_->state.batch->bytes();
   const auto capacity = std::min(limits.uncommitted_bytes, memory_.limit() / uncommitted_copies);
+  // However scarce memory is, the node takes one large write at a time, which may be a delete.
+  const auto& account = memory_.account();
+  const bool is_within_share = account.held(memory_use::replication) <= account.guaranteed();
   return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
           .withheld_bytes = limits.uncommitted_bytes - capacity,
+          .may_overshoot = capacity == limits.uncommitted_bytes || is_within_share,
           .entry_bytes = limits.entry_bytes,
           .request_bytes = limits.request_bytes,
           .reply_bytes = 2 * limits.frame_bytes,

@@ -31,7 +31,7 @@ bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
                            std::size_t backlog_bytes_max) {
   constexpr std::size_t small_write_bytes_max = 64u << 10;
   constexpr std::size_t large_share_bytes_min = 4u << 20;
-  if (limits.withheld_bytes > 0 && bytes > limits.available_bytes) return true;
+  if (!limits.may_overshoot && bytes > limits.available_bytes) return true;
   const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
   return limits.is_overloaded() || (bytes > small_write_bytes_max &&
                                     limits.available_bytes + large_share <= backlog_bytes_max);

@@ -31,6 +31,7 @@ struct batch_limits {
   std::size_t available_bytes = 64u << 20;
   /// The part of group_limits::uncommitted_bytes for which the memory account has no room.
   std::size_t withheld_bytes = 0;
+  bool may_overshoot = true;  ///< If true, the last write may exceed `available_bytes`.
   /// Size in bytes at which the leader finishes the log entry being built and starts the next.
   std::size_t entry_bytes = 16u << 20;
   std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.

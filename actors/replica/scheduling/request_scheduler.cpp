@@ -206,8 +206,9 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
   const auto requests = header.getRequests();
   const auto bytes = batch->encoded.size();
   const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
-  // The metadata group has no memory limit, so that an operator's command always finds room.
-  const bool is_full = node.memory && memory_.bytes() >= memory_.limit() + reserve;
+  // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
+  const auto bytes_max = node.memory ? memory_.limit() : 2 * memory_.bound();
+  const bool is_full = memory_.bytes() >= bytes_max + reserve;
   const duration standing_wait_max = node.timing.request_timeout / 10;
   memory_.add(bytes);
   batch->waiting_count = requests.size() - position;

@@ -11,6 +11,7 @@
 #include "apps/cli/host/name_waiter.hpp"
 #include "apps/cli/host/shutdown_coordinator.hpp"
 #include "runtime/cluster/node_settings.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/live/live_node.hpp"
@@ -140,13 +141,19 @@ class app_assembly final : public node_assembly {
   /// Fails if the replicas that the configuration gives this node need more than `limit` bytes.
   status check_replicas_fit(std::uint64_t limit) const {
     const auto nodes = config_.nodes.size();
+    // The planner gives a joining node only what fits, and may have moved replicas since the first
+    // start to nodes that the configuration does not list.
+    std::error_code ignored;
+    const bool is_founding =
+        !config_.existing &&
+        !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
     std::size_t count = 0;
     for (const auto& each : application_.services) {
       const auto* settings = config_.find_service(each.name());
       if (settings == nullptr || settings->replication == replication_pattern::none) continue;
       if (settings->replicas == 0)
         count += settings->partitions;
-      else if (!config_.existing)  // The planner gives a joining node only what fits.
+      else if (is_founding)
         count += settings->partitions * std::min<std::size_t>(settings->replicas, nodes) / nodes;
     }
     const auto needed = rules::memory_limit_min(count);

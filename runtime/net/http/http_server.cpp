@@ -307,10 +307,14 @@ class http_connection_table {
   }
 
   /// Returns the limit on all bodies that applies to `request`. Operators get up to twice as much,
-  /// so that clients cannot hold up a restore.
+  /// so that clients cannot hold up a restore. A client's largest body of 1 MiB, which needs twice
+  /// its size, fits even while idle connections hold the whole pool.
   std::size_t body_bytes_max(const http_request& request) const {
-    const auto reserve = std::min(body_memory_.bound(), 4 * account_->guaranteed());
-    return body_memory_.limit() + (is_service_request(request) ? 0 : reserve);
+    const auto at_least = [this](std::size_t shares) {
+      return std::clamp(shares * account_->guaranteed(), body_memory_.limit(),
+                        body_memory_.bound());
+    };
+    return at_least(2) + (is_service_request(request) ? 0 : at_least(4));
   }
 
   /// Returns true if `connection` may keep the part of a body that it has read. Each body must

@@ -4,11 +4,13 @@
 
 namespace understudy {
 
-link_network::link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits)
-    : bytes_max_(limits.max_inflight), frame_max_(limits.max_frame) {
-  for (const auto& node : nodes)
-    if (node.id != self)
-      send_queues_.emplace(node.id, std::make_unique<send_queue>(limits.max_inflight));
+link_network::link_network(const node_context& self, const link_config& limits)
+    : account_(memory_account_of(&self)),
+      bytes_max_(limits.max_inflight),
+      frame_max_(limits.max_frame) {
+  for (const auto& node : self.nodes())
+    if (node.id != self.id)
+      send_queues_.emplace(node.id, std::make_unique<send_queue>(bytes_max_, account_));
 }
 
 send_queue* link_network::find(node_id node) const {
@@ -22,7 +24,8 @@ send_queue* link_network::find(node_id node) const {
 send_queue* link_network::add(node_id node) {
   if (auto* existing = find(node)) return existing;
   std::lock_guard lock{mutex_};
-  return discovered_.emplace(node, std::make_unique<send_queue>(bytes_max_)).first->second.get();
+  return discovered_.emplace(node, std::make_unique<send_queue>(bytes_max_, account_))
+      .first->second.get();
 }
 
 std::string link_network::dial_error(node_id to) const {

@@ -25,7 +25,7 @@ struct link_flush {};
 
 class link_network final : public network {
  public:
-  link_network(const std::vector<peer>& nodes, node_id self, const link_config& limits);
+  link_network(const node_context& self, const link_config& limits);
 
   errc send(node_id to, const frame& f) override;
   std::string dial_error(node_id to) const override;
@@ -55,6 +55,7 @@ class link_network final : public network {
   /// never removed.
   std::unordered_map<node_id, std::unique_ptr<send_queue>> discovered_;
   std::unordered_map<node_id, std::string> dial_errors_;  ///< Guarded by `mutex_`.
+  std::shared_ptr<memory_account> account_;
   std::size_t bytes_max_;
   std::size_t frame_max_;
   caf::actor broker_;

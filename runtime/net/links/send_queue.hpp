@@ -6,19 +6,24 @@
 /// Heartbeat frames and Leave frames (shutdown announcements) overtake all other frames and are
 /// exempt from the byte limit, because a full queue must not make this node appear dead. At most 16
 /// such frames are queued.
+///
+/// The queued bytes count in the node's memory account, which may lower the limit for large frames.
 
 #include <understudy/error.hpp>
 
 #include "runtime/net/links/frame_stager.hpp"
+#include "runtime/node/memory_account.hpp"
 
 #include <deque>
 #include <mutex>
+#include <utility>
 
 namespace understudy {
 
 class send_queue {
  public:
-  explicit send_queue(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+  send_queue(std::size_t bytes_max, std::shared_ptr<memory_account> account)
+      : bytes_max_(bytes_max), inflight_(std::move(account), memory_use::links) {}
 
   /// Queues `f`. Returns errc::none on success, errc::unreachable if the send queue is closed, and
   /// errc::overloaded if the send queue is full.
@@ -37,10 +42,12 @@ class send_queue {
   std::size_t inflight_bytes() const;
 
  private:
+  bool has_room(std::size_t bytes) const;
+
   const std::size_t bytes_max_;
   mutable std::mutex mutex_;
   bool open_ = false;
-  std::size_t inflight_bytes_ = 0;
+  memory_claim inflight_;
   std::deque<frame> queued_;
   std::deque<frame> urgent_;
 };

@@ -110,7 +110,8 @@ TEST_F(LargeBatches, DoNotOvershootTheBacklogWhileMemoryIsScarce) {
   const auto session = open();
   flush_batch(true);
   const batch_limits scarce{.available_bytes = 32u << 10,
-                            .withheld_bytes = replica_group.limits.uncommitted_bytes - (32u << 10)};
+                            .withheld_bytes = replica_group.limits.uncommitted_bytes - (32u << 10),
+                            .may_overshoot = false};
   const auto fill = [key = std::string(100u << 10, 'k')](test::Write::Builder request) {
     request.setKey(key);
     request.setValue(1);

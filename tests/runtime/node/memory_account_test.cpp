@@ -79,6 +79,12 @@ TEST(MemoryAccount, IsEmptyAfterSeveralThreadsHaveUsedIt) {
   EXPECT_EQ(account->left_for(memory_use::replies), before);
 }
 
+TEST(MemoryAccount, KeepsLargeValuesReadableWhileGapsTakeHalfOfTheHeadroom) {
+  memory_account account{256u << 20};
+  account.fit_to(rules::memory_headroom(256u << 20) / 2);
+  EXPECT_GE(account.left_for(memory_use::replies), account.bound(memory_use::replies));
+}
+
 TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {
   EXPECT_LE(rules::memory_limit_min(100), 128u << 20);
   EXPECT_EQ(rules::memory_limit_min(1000), 481u << 20);

@@ -286,6 +286,27 @@ TEST_F(HostilePeer, ThatNeverReadsCannotGrowTheSendQueuePastItsLimit) {
   EXPECT_EQ(out.inflight_bytes(), 0u);
 }
 
+TEST(SendQueueMemory, RefusesOnlyTheLargeFramesOfASlowPeer) {
+  const auto account = std::make_shared<memory_account>(256u << 20);
+  account->fit_to(0);
+  const auto frame_of_size = [](unsigned bytes) {
+    return make_frame<message::Hello>({}, [=](auto body) { body.initCluster(bytes); });
+  };
+  const auto large = frame_of_size(10u << 20);
+  send_queue slow{64u << 20, account};
+  send_queue fast{64u << 20, account};
+  slow.open();
+  fast.open();
+  EXPECT_EQ(slow.push(large), errc::none);
+  EXPECT_EQ(slow.push(large), errc::overloaded);
+  EXPECT_EQ(slow.push(frame_of_size(100)), errc::none);
+  EXPECT_EQ(fast.push(large), errc::none);
+  EXPECT_GT(account->held(memory_use::links), 20u << 20);
+  slow.close();
+  fast.on_written(fast.inflight_bytes());
+  EXPECT_EQ(account->total_held(), 0u);
+}
+
 TEST_F(HostilePeer, ThatNeverReadsDoesNotBlockShutdown) {
   cluster.timing.heartbeat_timeout = std::chrono::minutes{5};
   start_b();

@@ -110,6 +110,9 @@ struct Request {
   # CancelRequests. 0 for a request of an actor.
   joinsPrevious @11 :Bool;
   # If true, nothing is executed between the preceding request of the same lane and this request.
+  retryAgeMillis @12 :UInt32;
+  # Leader-follower only. An upper bound on the time since the first attempt under idempotencyKey, or
+  # 0 if this is no retry. A leader that may have forgotten the key replies with preconditionFailed.
 }
 
 struct CancelRequests {

@@ -64,6 +64,9 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       request.setSequence(batch.first().value + i);
       request.setIdempotencyKey(options.idempotency_key);
       request.setIfMatch(options.if_match);
+      if (options.retry_age_ms != 0)  // The retry may take the whole timeout to reach the leader.
+        request.setRetryAgeMillis(static_cast<std::uint32_t>(
+            std::min<std::int64_t>(options.retry_age_ms + header.timeout.count(), UINT32_MAX)));
     }
   };
   return make_frame<message::SubmitBatch>(head, build, words_hint);

@@ -20,6 +20,7 @@
 #include "runtime/config/patterns.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 #include "actors/http/api.capnp.h"
 #include "messages/status.capnp.h"
@@ -37,8 +38,8 @@ constexpr query_parameter boolean_parameter(std::string_view name) {
   return {name, query_parameter::kind::boolean};
 }
 
-/// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key
-/// and If-Match.
+/// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key,
+/// Understudy-Retry-Age and If-Match.
 result<submit_options> parse_submit_options(const http_request& request,
                                             const http_access& access) {
   const auto& query = request.query;
@@ -48,6 +49,14 @@ result<submit_options> parse_submit_options(const http_request& request,
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
     options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
+  }
+  if (const auto header = request.headers.find("Understudy-Retry-Age");
+      header != request.headers.end()) {
+    const auto* end = header->second.data() + header->second.size();
+    if (std::from_chars(header->second.data(), end, options.retry_age_ms).ptr != end ||
+        options.retry_age_ms == 0)
+      return failure{errc::invalid_input,
+                     "Understudy-Retry-Age: must be a positive number of milliseconds"};
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);

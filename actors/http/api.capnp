@@ -18,7 +18,6 @@ struct ServiceList {         # The response to GET /api/v1/services.
     replication @2 :Text;
     requests @3 :List(Text);
     entities @4 :List(Entity);
-    idempotencySeconds @5 :UInt32 $Json.name("idempotency_seconds");  # 0 without replication.
   }
 
   struct Entity {

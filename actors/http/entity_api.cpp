@@ -6,7 +6,6 @@
 #include "actors/http/entity_reports.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/node_contact.hpp"
-#include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/patterns.hpp"
@@ -332,16 +331,6 @@ void change_dead_letter(const routed_request& call,
   });
 }
 
-/// Returns the age up to which a client may rely on an idempotency key. A lower setting counts
-/// before this node restarts, because the leader may have restarted already.
-std::uint32_t announced_key_seconds(const node_context& node, const service_config& started) {
-  const auto newest = node.settings ? node.settings->current() : nullptr;
-  const auto* changed = newest ? newest->parsed.find_service(started.name) : nullptr;
-  const auto age =
-      std::min(started.idempotency_age, (changed ? *changed : started).idempotency_age);
-  return static_cast<std::uint32_t>(age.count());
-}
-
 }  // namespace
 
 result<entity_target> resolve_entity(const service& owner, const std::string& name,
@@ -455,8 +444,6 @@ std::string describe_services(const node_context& node, const std::vector<servic
       listed.setReplication(std::string{
           traits_of(config == configs.end() ? replication_pattern::none : config->replication)
               .name});
-      if (config != configs.end() && config->replication != replication_pattern::none)
-        listed.setIdempotencySeconds(announced_key_seconds(node, *config));
       write_service_requests(listed, each);
     }
     write_admin_addresses(out, node);

@@ -62,10 +62,12 @@ class idempotency_cache {
   }
 
   /// Evicts the results that are older than `age_ms`. A result never expires before the results
-  /// that its user has inserted earlier.
+  /// that its user has inserted earlier. One call evicts a limited number, to keep the turn short.
   void expire(std::int64_t now_ms, std::int64_t age_ms) {
     if (now_ms <= age_ms) return;
-    for (auto share = shares_.begin(); share != shares_.end();)
+    constexpr std::size_t evictions_max = 32'768;
+    const auto size_min = size() - std::min(size(), evictions_max);
+    for (auto share = shares_.begin(); share != shares_.end() && size() > size_min;)
       share = share->second.keys.front().time_ms < now_ms - age_ms ? evict_oldest(share)
                                                                    : std::next(share);
   }
@@ -73,6 +75,17 @@ class idempotency_cache {
   void shrink_to(std::size_t bytes_max) {
     while (bytes_ > bytes_max) evict_oldest(shares_.find(users_by_bytes_.rbegin()->second));
   }
+
+  /// Returns false if every result that `user` has inserted since `since_ms` is still present.
+  /// Requires that the times of the insertions never decrease.
+  bool may_have_evicted(std::uint32_t user, std::int64_t since_ms) const {
+    if (evicted_until_ms_ < std::max<std::int64_t>(since_ms, 0)) return false;
+    const auto share = shares_.find(user);
+    return share == shares_.end() || share->second.keys.front().time_ms >= since_ms;
+  }
+  /// Returns the latest time of an evicted result, or -1 if no result was evicted.
+  std::int64_t evicted_until_ms() const { return evicted_until_ms_; }
+  void mark_evicted_until(std::int64_t ms) { evicted_until_ms_ = std::max(evicted_until_ms_, ms); }
 
   std::size_t size() const { return results_.size(); }
   idempotency_usage usage(std::int64_t now_ms) const {
@@ -103,6 +116,7 @@ class idempotency_cache {
   /// Returns `position`, or the next share if the user has no result left.
   share_iterator evict_oldest(share_iterator position) {
     auto& [user, share] = *position;
+    mark_evicted_until(share.keys.front().time_ms);
     results_.erase(share.keys.front().key);
     resize_share(user, share, share.bytes - share.keys.front().bytes);
     share.keys.pop_front();
@@ -116,6 +130,7 @@ class idempotency_cache {
   }
 
   std::size_t bytes_ = 0;
+  std::int64_t evicted_until_ms_ = -1;
   std::map<std::uint64_t, Result> results_;  ///< A tree, because clients choose the keys.
   std::map<std::uint32_t, user_share> shares_;
   std::set<std::pair<std::size_t, std::uint32_t>> users_by_bytes_;

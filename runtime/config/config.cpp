@@ -116,8 +116,7 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
 }
 
 void read_idempotency(const toml_reader& from, const timing& timing, service_config& service) {
-  // A client retries during the first half of the age, and a node may then hold the retry for the
-  // request timeout.
+  // The first attempt and its retry may each take the request timeout.
   const auto age_min = std::chrono::ceil<std::chrono::seconds>(2 * timing.request_timeout);
   service.idempotency_age = std::chrono::seconds{from.integer_or(
       "idempotency_seconds", age_min.count(), INT32_MAX, service.idempotency_age.count())};

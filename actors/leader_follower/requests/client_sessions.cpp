@@ -89,6 +89,9 @@ void client_sessions::save(std::string& to) const {
         put_session(key, idempotent_outcome::sequence, static_cast<std::uint64_t>(time_ms), 1);
         put_reply(idempotent_outcome::sequence, outcome);
       });
+  // A key without a reply stands for all forgotten keys.
+  if (const auto until_ms = idempotency_keys_.evicted_until_ms(); until_ms >= 0)
+    put_session(idempotency_session(1).value, {}, static_cast<std::uint64_t>(until_ms), 0);
 }
 
 bool client_sessions::load(std::string_view from) {
@@ -103,6 +106,8 @@ bool client_sessions::load(std::string_view from) {
     }
     const auto replies = get_u32(from.data() + 24);
     from.remove_prefix(28);
+    if (!is_client && replies == 0)
+      idempotency_keys_.mark_evicted_until(static_cast<std::int64_t>(last_used));
     for (std::uint32_t i = 0; i < replies; ++i) {
       if (from.size() < 12) return false;
       const request_sequence sequence{get_u64(from.data())};

@@ -83,6 +83,10 @@ class client_sessions {
   /// Forgets the idempotency keys beyond `limits`. Both arguments must come from a log entry.
   void trim_keys(std::int64_t time_ms, const idempotency_limits& limits);
   idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
+  /// Returns false if the table has every key that `user` has used since the group time `since_ms`.
+  bool may_have_forgotten_key(std::uint32_t user, std::int64_t since_ms) const {
+    return idempotency_keys_.may_have_evicted(user, since_ms);
+  }
 
   std::size_t size() const;
 

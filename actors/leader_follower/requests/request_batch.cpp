@@ -169,7 +169,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   const auto* reply =
       mutant(bug::retry_executed) ? nullptr : uncommitted_.find_reply(session, sequence);
   if (reply != nullptr)
-    coverage_mark(uncommitted_.has_committed_reply(session, sequence)
+    coverage_mark(uncommitted_.committed_sessions().find(session, sequence) != nullptr
                       ? coverage_point::retry_deduplicated
                       : coverage_point::retry_before_commit);
   if (reply != nullptr)
@@ -205,9 +205,19 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     session_id session, std::uint64_t key, message::Request::Reader request) {
   const auto* stored =
       uncommitted_.find_reply(idempotency_session(key), idempotent_outcome::sequence);
-  if (stored == nullptr) return std::nullopt;
-  const auto first = idempotent_outcome::decode(*stored);
   const request_sequence sequence{request.getSequence()};
+  if (stored == nullptr) {
+    const std::int64_t age_ms = request.getRetryAgeMillis();
+    const auto drift_ms = age_ms / 50;  // The group clock may run faster than the client's clock.
+    if (age_ms == 0 || !uncommitted_.committed_sessions().may_have_forgotten_key(
+                           request.getUser(), now_ms() - age_ms - drift_ms))
+      return std::nullopt;
+    return reject(session, sequence,
+                  {message::Reason::PRECONDITION_FAILED,
+                   "the retry was not executed, because the service may have forgotten an earlier "
+                   "attempt: raise idempotency_memory or idempotency_seconds"});
+  }
+  const auto first = idempotent_outcome::decode(*stored);
   if (first.fingerprint != fingerprint_of(request))
     return reject(session, sequence, {message::Reason::MALFORMED, idempotency_conflict_text});
   auto reply = repeated_reply(sequence, first.reply);

@@ -91,7 +91,7 @@ class request_batch {
                          const rejection* refusal, log_index next_index, const batch_limits& limits,
                          acknowledgement mode);
   /// Returns the stored reply for the scoped idempotency key `key`, or a rejection if the key was
-  /// used for a different request. Returns nullopt if the key is unknown.
+  /// used for a different request or may have been forgotten. Returns nullopt if the key is new.
   std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,
                                                   message::Request::Reader request);
   void record_idempotent_reply(std::uint64_t key, message::Request::Reader request,

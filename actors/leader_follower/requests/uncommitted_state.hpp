@@ -54,9 +54,7 @@ class uncommitted_state {
   bool has_session(session_id session) const;
   request_sequence first_open(session_id session) const;
   const std::string* find_reply(session_id session, request_sequence sequence) const;
-  bool has_committed_reply(session_id session, request_sequence sequence) const {
-    return store_.sessions.find(session, sequence) != nullptr;
-  }
+  const client_sessions& committed_sessions() const { return store_.sessions; }
 
   log_index commit() const { return store_.commit; }
   group_clock& clock() { return store_.clock; }

@@ -39,6 +39,8 @@ struct submit_options {
   /// user of a client outside the cluster needs the permission to impersonate. Only entities have a
   /// caller, so a request to any other receiver is rejected with the reason `malformed`.
   std::optional<principal> on_behalf_of = {};
+  /// @internal The HTTP header `Understudy-Retry-Age`, or 0 for a first attempt.
+  std::uint32_t retry_age_ms = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };

@@ -83,12 +83,10 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
         if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
         const auto now = kj::systemPreciseMonotonicClock().now();
         if (!is_in_doubt_) sent_at_ = now;
-        // The second half of the key's age is left for the retry to reach the leader.
-        if (routed->resend == resend_rule::deduplicated &&
-            now - sent_at_ > routed->key_age.count() * kj::SECONDS / 2)
-          return final_rejection(
-              message::Reason::TIMED_OUT,
-              "a retry could outlast the service's idempotency_seconds: " + last_error_);
+        // The leader rejects the retry if it may have forgotten the key of the earlier attempt.
+        if (is_in_doubt_ && routed->resend == resend_rule::deduplicated)
+          routed->request.headers["Understudy-Retry-Age"] =
+              std::to_string((now - sent_at_) / kj::MILLISECONDS + 1);
         resend_ = routed->resend;
         // The first attempt does not wait for a late reply, so that other calls can start. A later
         // attempt must end before its node looks like a node that has failed.

@@ -27,8 +27,7 @@ std::set<std::string> strings_at(const nlohmann::json& object, const char* name)
 /// Adds the options of `call` to `request` and chooses the resend rule. `cannot_write` is true for
 /// the read of a state and for a const handler.
 result<routed_call> apply_options(http_request request, const encoded_call& call,
-                                  const std::string& replication, bool cannot_write,
-                                  std::chrono::seconds key_age = {}) {
+                                  const std::string& replication, bool cannot_write) {
   if (call.options.on_behalf_of)
     if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
       return named.error();
@@ -56,7 +55,7 @@ result<routed_call> apply_options(http_request request, const encoded_call& call
   else if (has_one_leader)
     request.headers["Idempotency-Key"] = call.random_key;
   return routed_call{std::move(request),
-                     has_one_leader ? resend_rule::deduplicated : resend_rule::never, key_age};
+                     has_one_leader ? resend_rule::deduplicated : resend_rule::never};
 }
 
 }  // namespace
@@ -67,11 +66,9 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
   service_directory directory;
   for (const auto& described : array_at(root, "services")) {
     const auto name = string_of(member_of(described, "name"));
-    const auto& key_age = member_of(described, "idempotency_seconds");
-    directory.services_[name] = {
-        string_of(member_of(described, "replication")), strings_at(described, "requests"),
-        string_of(member_of(described, "class")),
-        std::chrono::seconds{key_age.is_number_unsigned() ? key_age.get<std::uint32_t>() : 0}};
+    directory.services_[name] = {string_of(member_of(described, "replication")),
+                                 strings_at(described, "requests"),
+                                 string_of(member_of(described, "class"))};
     for (const auto& entity : array_at(described, "entities")) {
       directory.entities_[string_of(member_of(entity, "class"))] = {
           name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
@@ -106,7 +103,7 @@ result<routed_call> service_directory::route_to_service(const std::string& name,
   if (!found->second.requests.contains(call.request_name))
     return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
   return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.json},
-                       call, found->second.replication, false, found->second.key_age);
+                       call, found->second.replication, false);
 }
 
 result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
@@ -141,8 +138,7 @@ result<routed_call> service_directory::route_to_entity(const encoded_call& call)
   return apply_options(
       make_entity_request(entity.service, entity.name, call.to.key, request, call.json), call,
       services_.at(entity.service).replication,
-      request.empty() || entity.read_only_requests.contains(request),
-      services_.at(entity.service).key_age);
+      request.empty() || entity.read_only_requests.contains(request));
 }
 
 }  // namespace understudy::outside

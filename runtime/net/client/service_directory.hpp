@@ -22,7 +22,6 @@ enum class resend_rule {
 struct routed_call {
   http_request request;
   resend_rule resend;
-  std::chrono::seconds key_age{0};  ///< The age at which the service forgets an Idempotency-Key.
 };
 
 /// A call_request whose body has been converted to JSON.
@@ -55,7 +54,6 @@ class service_directory {
     std::string replication;
     std::set<std::string> requests;
     std::string singleton_class;  ///< The mangled class name. Empty for a service.
-    std::chrono::seconds key_age{0};
   };
   struct entity_entry {
     std::string service;

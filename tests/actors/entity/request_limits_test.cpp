@@ -167,6 +167,11 @@ TEST_P(RequestLimits, ForgetAnIdempotencyKeyWithoutFurtherWrites) {
   cluster.advance(8s);
   EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 1u);
   cluster.advance(14s);
+  if (GetParam() == us::replication_pattern::leader_follower) {
+    const auto retry = call_pad(cluster, "k", 1, {.idempotency_key = 7, .retry_age_ms = 22'000});
+    EXPECT_THAT(retry.error_message(), HasSubstr("may have forgotten"));
+    EXPECT_TRUE(call_pad(cluster, "new", 1, {.idempotency_key = 8, .retry_age_ms = 1}).done());
+  }
   EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 2u);
 }
 

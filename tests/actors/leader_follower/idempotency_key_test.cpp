@@ -110,6 +110,20 @@ TEST(ClientSessions, KeepTheAgeOfKeysInASnapshot) {
   EXPECT_TRUE(has_key(loaded, 3000));
 }
 
+TEST(ClientSessions, KnowWhichKeysMayBeForgottenAlsoAfterASnapshot) {
+  client_sessions table, loaded;
+  record_key(table, 1000, 1, 5);
+  record_key(table, 2000, 2, 5u << 20);
+  EXPECT_FALSE(table.may_have_forgotten_key(2, -5));
+  record_key(table, 3000, 2, 5u << 20);
+  std::string saved;
+  table.save(saved);
+  ASSERT_TRUE(loaded.load(saved));
+  EXPECT_TRUE(loaded.may_have_forgotten_key(2, 2000));
+  EXPECT_FALSE(loaded.may_have_forgotten_key(2, 2001));
+  EXPECT_FALSE(loaded.may_have_forgotten_key(1, 2000)) << "an older key of this user remains";
+}
+
 TEST_F(Execution, OnlyTheLimitsInTheLogForgetIdempotencyKeys) {
   replica_group.limits.idempotency.age_seconds = 1;
   const auto keeps_key_after = [this](const idempotency_limits& limits) {

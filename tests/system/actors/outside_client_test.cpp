@@ -132,10 +132,9 @@ std::string json_response(int status, const std::string& body) {
   return serialize_http(http_response{status, body});
 }
 
-std::string directory_response(const std::string& replication, int key_seconds = 600) {
-  return json_response(
-      200, R"({"services":[{"name":"kv","requests":["Add"],"replication":")" + replication +
-               "\",\"idempotency_seconds\":" + std::to_string(key_seconds) + "}]}");
+std::string directory_response(const std::string& replication) {
+  return json_response(200, R"({"services":[{"name":"kv","requests":["Add"],"replication":")" +
+                                replication + "\"}]}");
 }
 
 call_result<tally::Count> add_at(const scripted_server& server,
@@ -390,17 +389,10 @@ TEST_F(OutsideClient, RetriesUnderOneKeyAndDistrustsARejectionAfterDoubt) {
   const auto requests = server.requests();
   ASSERT_EQ(requests.size(), 3u);
   EXPECT_THAT(requests[1], HasSubstr("Idempotency-Key"));
-  EXPECT_EQ(requests[1], requests[2]);
-}
-
-TEST_F(OutsideClient, DoesNotRetryAWriteInDoubtBeyondTheAgeOfItsKey) {
-  const auto busy = json_response(503, R"({"outcome":"rejected","reason":"overloaded","text":""})");
-  scripted_server server{
-      {directory_response("leader-follower", 0), busy, "", json_response(200, "{}")}};
-  const auto result = add_at(server);
-  EXPECT_EQ(result.outcome(), outcome_kind::unknown);
-  EXPECT_THAT(result.error_message(), HasSubstr("idempotency_seconds"));
-  EXPECT_EQ(server.requests().size(), 3u);
+  auto retry = requests[2];
+  const auto age = retry.find("Understudy-Retry-Age: ");
+  ASSERT_NE(age, retry.npos);
+  EXPECT_EQ(requests[1], retry.erase(age, retry.find('\n', age) + 1 - age));
 }
 
 TEST_F(OutsideClient, ResendsAWriteWithoutDeduplicationOnlyAfterARejection) {

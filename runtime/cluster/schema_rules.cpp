@@ -112,7 +112,7 @@ struct catalog_comparison {
   bool is_covered = false;   ///< True if the catalog already lists the program.
 };
 
-/// Returns an error unless `accepted` is the id of `changes`, which maps each incompatible change
+/// Returns an error unless `accepted` has the id of `changes`, which maps each incompatible change
 /// to the version that has stored the type.
 status require_acceptance(const std::map<std::string, std::string>& changes,
                           std::string_view accepted) {
@@ -123,7 +123,8 @@ status require_acceptance(const std::map<std::string, std::string>& changes,
     if (++count <= listed_changes_max) list += fmt::format("{} (stored by {}); ", change, version);
   }
   const auto id = fmt::format("{:08x}", hash >> 32);
-  if (changes.empty() || accepted == id) return done{};
+  if (changes.empty() || fmt::format(",{},", accepted).find(',' + id + ',') != std::string::npos)
+    return done{};
   if (changes.size() > listed_changes_max)
     list += fmt::format("and {} more; ", changes.size() - listed_changes_max);
   return failure{errc::invalid_config,
@@ -197,7 +198,12 @@ result<std::string> add_versions(std::string_view catalog,
     else if (auto added = add_schemas(next, versions[i], accepted))
       next = std::move(*added);
   }
-  return add_schemas(next, versions.back(), accepted);
+  const auto& own = versions.back();
+  auto complete = add_schemas(next, own, accepted);
+  if (complete || check_schemas(catalog, own) || !check_schemas(catalog, own, accepted))
+    return complete;
+  // `run` first checks the catalog alone, so the operator must also keep the id for that check.
+  return failure{complete.error().code, fmt::format("{},{}", complete.error().text, accepted)};
 }
 
 }  // namespace understudy

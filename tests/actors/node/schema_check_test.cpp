@@ -265,6 +265,17 @@ TEST(SchemaRules, DoNotAddAPendingVersionAgainAfterAnAcceptedChange) {
   EXPECT_EQ(*us::add_versions(catalog, versions), catalog);
 }
 
+TEST(SchemaRules, NameAnOverrideThatCoversBothTheCatalogAndAPendingVersion) {
+  const auto catalog = catalog_after({shop<OldItem>("1")});
+  const auto wide = shop<WideItem>("3");
+  const std::vector versions{schemas_of(shop<OldItem>("2", true)), schemas_of(wide)};
+  const auto refused = us::add_versions(catalog, versions, change_id(refusal(catalog, wide)));
+  ASSERT_FALSE(refused);
+  const auto ids = refused.error().text.substr(refused.error().text.rfind(' ') + 1);
+  EXPECT_TRUE(us::check_schemas(catalog, versions.back(), ids));
+  EXPECT_TRUE(us::add_versions(catalog, versions, ids));
+}
+
 class SchemaCheck : public testing::Test {
  protected:
   void SetUp() override {

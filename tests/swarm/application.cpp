@@ -216,6 +216,11 @@ void journey::finished(const ending& end) {
       .setMark(mark_of(id, end.done()        ? mark_kind::done
                            : end.abandoned() ? mark_kind::abandoned
                                              : mark_kind::failed));
+  for (const auto& name : end.not_undone)
+    if (name != "screen")
+      send<Deliver>(ref<inbox>{inbox_key(id)})
+          .setMark(mark_of(
+              id, name == "pay" ? mark_kind::pay_not_undone : mark_kind::deliver_not_undone));
   reply<Total>(read().getRequest());
 }
 

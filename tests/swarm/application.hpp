@@ -37,6 +37,8 @@ enum class mark_kind : std::uint64_t {
   refunded,
   fired_early,
   abandoned,
+  pay_not_undone,
+  deliver_not_undone,
   count
 };
 constexpr std::uint64_t mark_of(std::uint64_t id, mark_kind kind) {

@@ -56,6 +56,24 @@ class inbox_reader {
   std::map<std::string, std::multiset<std::uint64_t>> marks_;
 };
 
+/// Returns the promise that a journey has broken although an operator has abandoned it, or null.
+/// Only the steps in `not_undone` may stay without their undo.
+const char* check_abandoned_journey(const std::set<Order::Action>& actions,
+                                    kj::FunctionParam<std::size_t(mark_kind)>& count) {
+  using enum Order::Action;
+  const auto reserved = count(mark_kind::reserved);
+  const auto released = count(mark_kind::released);
+  if (reserved > 1 || released > reserved) return "a child's step or its undo has not run once";
+  if (actions.contains(SHIP) && (actions != std::set{CHARGE, SHIP} || reserved == released))
+    return "a step before a final step is missing or undone";
+  if (actions.contains(CHARGE) && !actions.contains(REFUND) &&
+      count(mark_kind::pay_not_undone) == 0)
+    return "an abandoned flow does not report a missing refund";
+  return reserved > released && count(mark_kind::deliver_not_undone) == 0
+             ? "an abandoned flow does not report a child that is not undone"
+             : nullptr;
+}
+
 /// Returns the promise of a flow that the journey `id` has broken, or null.
 const char* check_journey(std::uint64_t id, const recorded_job& job, deployment& cluster,
                           kj::FunctionParam<std::size_t(mark_kind)> count) {
@@ -70,6 +88,7 @@ const char* check_journey(std::uint64_t id, const recorded_job& job, deployment&
     return done + failed + abandoned + actions.size() > 0 || job.outcome == outcome_kind::done
                ? "a flow has not ended once"
                : nullptr;
+  if (abandoned == 1 && job.may_be_abandoned) return check_abandoned_journey(actions, count);
   if (abandoned == 1 && !cluster.outside.has_run_second_version)
     return "a flow is abandoned without a missing step";
   if (failed == 0 && actions != std::set{CHARGE, SHIP})

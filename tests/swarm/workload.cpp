@@ -28,12 +28,13 @@ call_result<message::OperatorReply> call_as_operator(deployment& cluster, const 
 }  // namespace
 
 call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
-                                                 const std::string& key) {
+                                                 const std::string& key, bool abandons) {
   return call_as_operator(cluster, node, key, [&](auto request) {
     auto order = request.initFail();
     order.setEntity("journey");
     order.setKey(data_of(key));
     order.setReason("by hand");
+    order.setAbandons(abandons);
   });
 }
 
@@ -408,7 +409,7 @@ void workload::send_journey(request next) {
     send_later(draw_retry_delay(), next, [this](const request& placed) { cancel_journey(placed); });
 }
 
-/// Uses `entities fail`, `entities send --key`, or the request behind a DELETE.
+/// Uses `entities fail [--abandon]`, `entities send --key`, or the request behind a DELETE.
 void workload::cancel_journey(const request& placed) {
   const auto key = std::to_string(placed.id);
   const auto send_message = [&](message::OperatorRequest::Builder out) {
@@ -428,10 +429,17 @@ void workload::cancel_journey(const request& placed) {
     out.setCancels(true);
   };
   const auto ignore = [](const auto&) {};
-  switch (random_.between(0, 2)) {
+  switch (random_.between(0, 3)) {
     case 0: return track(placed, fail_journey(cluster_, placed.node, key), ignore);
     case 1:
       return track(placed, call_as_operator(cluster_, placed.node, key, send_message), ignore);
+    case 2:
+      record_.jobs.at(placed.id).may_be_abandoned = true;
+      // Only a second command finds the undos that the first one has started.
+      if (random_.bernoulli(0.5))
+        send_later(draw_retry_delay(), placed,
+                   [this](const request& again) { cancel_journey(again); });
+      return track(placed, fail_journey(cluster_, placed.node, key, /*abandons=*/true), ignore);
     default:
       track(placed,
             cluster_.client(placed.node)

@@ -18,7 +18,8 @@ struct recorded_job {
   acknowledgement acknowledge = acknowledgement::quorum;
   Job::Ending ending = Job::Ending::SUCCEED;      ///< That of the background work.
   outcome_kind outcome = outcome_kind::rejected;  ///< The best outcome of any attempt.
-  std::string story = {};  ///< The node, the time and the error, for a report.
+  std::string story = {};         ///< The node, the time and the error, for a report.
+  bool may_be_abandoned = false;  ///< An operator has sent `entities fail --abandon`.
 };
 
 struct recorded_watch {
@@ -51,9 +52,9 @@ inline std::int64_t number_in(Total::Reader reply) {
   return reply.getValue();
 }
 
-/// Sends the request of `entities fail journey KEY` through `node`.
+/// Sends the request of `entities fail journey KEY [--abandon]` through `node`.
 call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
-                                                 const std::string& key);
+                                                 const std::string& key, bool abandons = false);
 
 class workload {
  public:

@@ -24,8 +24,12 @@ std::optional<raft_move_step> next_addition(const assignment& target,
   return std::nullopt;
 }
 
+/// A disk rollback can bring back a member that the view has dropped. That member goes first: its
+/// replica no longer runs, so the group may have no quorum without the retiring nodes.
 std::optional<raft_move_step> next_removal(const assignment& target,
                                            const group_configuration& latest, node_id leader) {
+  for (const auto node : latest.nodes())
+    if (node != leader && !target.involves(node)) return raft_move_step{move_action::remove, node};
   for (const auto node : target.retiring)
     if (node != leader && latest.find(node) != nullptr)
       return raft_move_step{move_action::remove, node};

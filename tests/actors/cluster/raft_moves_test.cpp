@@ -67,6 +67,10 @@ TEST(RaftMoveRules, PromoteBeforeTheyRemove) {
   EXPECT_EQ(next_step(a_to_d(), config(5, "abcd"), 'a').what, action::hand_over);
 }
 
+TEST(RaftMoveRules, RemoveAnUnassignedMemberBeforeARetiringOne) {
+  EXPECT_EQ(next_step(a_to_d(), config(5, "abcde")), (raft_move_step{action::remove, id('e')}));
+}
+
 TEST(RaftMoveRules, ReportOnlyACommittedConfiguration) {
   EXPECT_EQ(next_step(a_to_d(), config(5, "bcd"), 'b', {9}).what, action::await_commit);
   EXPECT_EQ(next_step(a_to_d(), config(5, "bcd")).what, action::report_done);

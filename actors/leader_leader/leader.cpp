@@ -84,8 +84,17 @@ class leader final : public node_actor {
     update_routing();
     if (!core_->is_serving()) requests_.flush();
     barrier_->release_ready();
-    if (!write_quorum_.empty()) write_quorum_.release(core_->replication().progress(), now());
+    if (!write_quorum_.empty()) release_replies();
     if (core_->is_drained()) quit();
+  }
+
+  /// A peer that sends but does not hear this node is unreachable for writes. Otherwise one deaf
+  /// node would stop every write with the level "all" on every node.
+  void release_replies() {
+    auto progress = core_->replication().progress();
+    for (const auto deaf : node().links->reporters_deaf_to(node().id))
+      for (auto& each : progress.peers) each.reachable &= each.node != deaf;
+    write_quorum_.release(progress, now());
   }
 
   void adopt(assignment next) {

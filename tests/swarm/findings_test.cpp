@@ -170,6 +170,13 @@ TEST(Findings, TheSignalsFollowLinksThatFailInOneDirection) {
     }
 }
 
+TEST(Findings, AWriteToAllLeadersDoesNotWaitForADeafLeader) {
+  auto plan = plan_for(
+      "abc", {{"service.kv", {{"replication", "'leader-leader'"}, {"acknowledge", "'all'"}}}});
+  plan.faults = {{0s, lasting, fault_kind::partition_one_way, {"a", "b"}}};
+  expect_no_finding(plan, 1);
+}
+
 TEST(Findings, ANodeWhoseWritesAThirdReplicaRelaysIsReady) {
   auto plan = plan_for(
       "abc", {{"service.kv", {{"replication", "'leaderless'"}, {"acknowledge", "'all'"}}}});

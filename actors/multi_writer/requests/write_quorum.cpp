@@ -34,6 +34,16 @@ bool is_read_durable(const executed_batch& batch, const replication_progress& pr
          (local_suffices && batch.read_index <= progress.durable_index);
 }
 
+std::string describe_shortfall(const executed_batch& batch, const replication_progress& progress) {
+  if (is_write_durable(batch, progress))
+    return "too few replicas have stored the data that the request read";
+  const auto copies = progress.copies_of(batch.written);
+  const auto needed = copies_needed(batch, progress);
+  return batch.required.all_reachable && copies >= needed
+             ? "a majority has stored the write, but not every reachable replica"
+             : replica_acks_text(copies, needed);
+}
+
 }  // namespace
 
 void write_quorum::release(const replication_progress& progress, time_point now) {
@@ -54,10 +64,7 @@ void write_quorum::report_unknown(const executed_batch& batch,
                                   const replication_progress& progress) const {
   const auto outcome =
       batch.written.none() ? message::Outcome::REJECTED : message::Outcome::UNKNOWN;
-  const auto text =
-      is_write_durable(batch, progress)
-          ? "too few replicas have stored the data that the request read"
-          : replica_acks_text(progress.copies_of(batch.written), copies_needed(batch, progress));
+  const auto text = describe_shortfall(batch, progress);
   for (const auto& each : batch.replies) {
     opened_frame opened{each};
     const auto held = opened.body<message::ReplyBatch>();

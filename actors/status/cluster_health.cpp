@@ -111,6 +111,32 @@ std::vector<partition_reports> reports_about(const service_layout& service,
   return reports;
 }
 
+/// Returns `service` with the lowest levels that a node still runs with, because `acknowledge` and
+/// `reads` change only at a restart. A replica reports its write level. Its read level is unknown,
+/// but a replica without a read quorum names no executor.
+service_layout with_running_levels(service_layout service, const std::vector<node_health>& nodes) {
+  using enum service_layout::quorum;
+  const bool is_leaderless = service.type == layout_kind::leaderless;
+  if (!is_leaderless && service.type != layout_kind::leader_leader) return service;
+  const auto prefix = "service." + service.name;
+  bool awaits_restart = false;
+  auto lowest = is_leaderless ? all : majority;
+  for (const auto& node : nodes) {
+    if (!node.status) continue;
+    for (const auto key : node.status->getRestartKeys())
+      awaits_restart |= key == prefix + ".acknowledge" || key == prefix + ".reads";
+    for (const auto report : node.status->getServices()) {
+      if (report.getName() != service.name) continue;
+      if (report.getAcknowledge() == "async") lowest = one;
+      if (report.getAcknowledge() == "quorum") lowest = std::min(lowest, majority);
+    }
+  }
+  if (!awaits_restart) return service;
+  service.needs = lowest;
+  service.reads_need = one;
+  return service;
+}
+
 bool is_working_role(message::Role role) {
   using message::Role;
   constexpr Role working[] = {Role::LEADER,  Role::FOLLOWER, Role::CANDIDATE,
@@ -529,8 +555,9 @@ cluster_health assess_cluster(const cluster_layout& layout,
   for (const auto& service : layout.services) {
     auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
     const auto reports = reports_about(service, health.nodes);
+    const auto running = with_running_levels(service, health.nodes);
     for (std::uint32_t i = 0; i < service.partitions; ++i) {
-      partitions.push_back(partition_assessor{layout, service, health.nodes, reports[i]}.assess(i));
+      partitions.push_back(partition_assessor{layout, running, health.nodes, reports[i]}.assess(i));
       for (std::size_t node = 0; node < health.nodes.size(); ++node)
         health.nodes[node].is_member |= partitions.back().replicas[node].is_member;
     }

@@ -204,7 +204,7 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
   auto reason = node_unready_reason(view, services);
   if (reason.empty()) reason = metadata_unready_reason(view, node.timing);
   if (!view.deaf_to.empty() && node.settings)
-    for (const auto layout = layout_of(node.settings->current()->parsed);
+    for (const auto layout = layout_of(node.settings->started());
          const auto& each : layout.services)
       if (reason.empty()) reason = cut_link_reason(view, each);
   if (const auto users = node.current_users(); reason.empty() && users && users->is_pending())

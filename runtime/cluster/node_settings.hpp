@@ -45,6 +45,8 @@ class node_settings {
   /// Adopts the settings and users of the committed `view`. Ignores an older view than before.
   void follow(const cluster_view& view);
 
+  /// Returns the configuration that holds for the keys that take effect only at a start.
+  const cluster_config& started() const { return started_; }
   const understudy::repair& repair() const { return repair_; }
   const live_rate& snapshot_rate() const { return snapshot_rate_; }
   const live_rate& move_rate() const { return move_rate_; }

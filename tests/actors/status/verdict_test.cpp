@@ -115,6 +115,15 @@ TEST_F(Verdict, WarnsThatRaftToleratesNoFurtherFailure) {
             "the network");
 }
 
+TEST_F(Verdict, FollowsThePreviousWriteLevelUntilTheRestart) {
+  kv().replication = replication_pattern::leaderless;
+  kv().acknowledge = acknowledgement::all;
+  auto status = report("a", "a", replica("replica", "a") + R"(,"acknowledge":"async")");
+  EXPECT_THAT(verdict(), StartsWith("unavailable"));
+  status.initRestartKeys(1).set(0, "service.kv.acknowledge");
+  EXPECT_THAT(verdict(), StartsWith("degraded"));
+}
+
 TEST_F(Verdict, IgnoresALeaderThatIsUnreachable) {
   report("b", "bc", raft("follower", "a"));
   report("c", "bc", raft("follower", "a"));

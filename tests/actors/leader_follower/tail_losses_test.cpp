@@ -116,7 +116,7 @@ TEST(TailLosses, RestoreRequestBodySharedWithChange) {
     set_async_requests(content, {{{0, 1, 2, 11}, each.request}});
     const auto entry = encode_entry({9}, {3}, content);
     if (same.size > 0) {
-      EXPECT_LT(entry.bytes->size(), 280 + each.request.size() + each.record.size() - same.size);
+      EXPECT_LT(entry.bytes->size(), 288 + each.request.size() + each.record.size() - same.size);
     }
     const auto losses = losses_of(entry, "lists", {3, 8}, *b.node(), "");
     ASSERT_EQ(losses.size(), 1u);

@@ -72,7 +72,10 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
   std::optional<us::simulated_cluster> cluster;
   us::cluster_options options;
   options.answer_http = [&](const us::http::request& request) {
-    calls.emplace_back(request.url, cluster->now());
+    // The simulator repeats some attempts at once. A retry would wait for 75 ms or more.
+    if (calls.empty() || calls.back().first != request.url ||
+        cluster->now() - calls.back().second > 50ms)
+      calls.emplace_back(request.url, cluster->now());
     return responses.at(calls.size() - 1);
   };
   cluster.emplace(options, [] {

@@ -81,8 +81,12 @@ std::vector<node_id> disk_limit::find_shortage(std::span<const node_id> nodes, s
 
 std::shared_ptr<void> disk_limit::reserve_for_snapshot(std::uint64_t bytes) {
   const auto for_deletes = static_cast<std::uint64_t>(usage_.for_logs() / 4);
-  if (usage_.space.total != 0 && *snapshot_bytes_ + bytes + for_deletes > usage_.space.available)
-    return nullptr;
+  const auto fits = [&] {
+    return usage_.space.total == 0 ||
+           *snapshot_bytes_ + bytes + for_deletes <= usage_.space.available;
+  };
+  if (fits()) measure();  // Another snapshot may have been written since the last measurement.
+  if (!fits()) return nullptr;
   *snapshot_bytes_ += bytes;
   return {snapshot_bytes_.get(), [total = snapshot_bytes_, bytes](void*) { *total -= bytes; }};
 }

@@ -61,7 +61,6 @@ std::size_t log_compactor::append_chunk() {
   if (snapshot_.next_slot != 0) return bytes;
   snapshot_.last = log.last_index();
   data_at_snapshot_ = store_.records().usage().bytes;
-  reserved_space_.reset();
   return bytes;
 }
 
@@ -83,13 +82,13 @@ void log_compactor::snapshot_if_fits() {
   for (auto& each : chunks) log.append(std::move(each));
   snapshot_.last = last_attempt_index_ = log.last_index();
   data_at_snapshot_ = store_.records().usage().bytes;
-  reserved_space_.reset();
 }
 
 void log_compactor::compact() {
   auto& log = store_.log();
   if (!snapshot_.last.is_none() && log.changes().synced_index() >= snapshot_.last) {
     synced_snapshot_ = snapshot_.first;
+    reserved_space_.reset();
     snapshot_ = {0, {}, {}, snapshot_.bytes};
   }
   if (synced_snapshot_.is_none()) return;

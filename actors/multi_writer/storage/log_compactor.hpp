@@ -47,7 +47,7 @@ class log_compactor {
   limits limits_;
   std::shared_ptr<clock> clock_;
   std::shared_ptr<disk_limit> space_;
-  std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is appended.
+  std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is on the disk.
   snapshot_progress snapshot_;
   std::uint64_t data_at_snapshot_ = 0;  ///< The size of the records when the newest snapshot ended.
   /// The value of entry_log::appended_bytes() when the newest snapshot started.

@@ -39,6 +39,7 @@ enum class memory_use {
   links,                ///< Frames that are queued for other nodes.
   replies               ///< Replies that wait for a commit or for the network.
 };
+/// The number of values of memory_use.
 inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::replies) + 1;
 
 /// Returns the name of `use` in the status and the metrics.
@@ -61,7 +62,9 @@ class memory_account {
   std::size_t bound(memory_use use) const;
   /// Returns the bytes that the other uses leave for `use`, regardless of its bound.
   std::size_t left_for(memory_use use) const;
+  /// Returns the bytes of all claims of `use`.
   std::size_t held(memory_use use) const;
+  /// Returns the bytes of all claims.
   std::size_t total_held() const;
   /// Returns how often a claim has grown beyond the pool.
   std::uint64_t overdraft_count() const { return overdraft_count_; }
@@ -88,7 +91,9 @@ std::shared_ptr<memory_account> memory_account_of(const node_context* node);
 /// use a claim. Several claims of the same use share its guarantee and its bound.
 class memory_claim {
  public:
+  /// Creates an empty claim in `account`, which must not be null.
   memory_claim(std::shared_ptr<memory_account> account, memory_use use);
+  /// Creates an empty claim in the account of `node`. See memory_account_of().
   memory_claim(const node_context* node, memory_use use);
   memory_claim(const memory_claim&) = delete;
   memory_claim& operator=(const memory_claim&) = delete;
@@ -96,16 +101,21 @@ class memory_claim {
 
   /// Records that the buffer holds `bytes`, whether or not they fit.
   void set(std::size_t bytes);
+  /// Grows the claim by `bytes`, whether or not they fit.
   void add(std::size_t bytes) { set(bytes_ + bytes); }
+  /// Shrinks the claim by `bytes`, which must not exceed bytes().
   void remove(std::size_t bytes) { set(bytes_ - bytes); }
 
+  /// Returns the bytes that the buffer has reported.
   std::size_t bytes() const { return bytes_; }
   /// Returns the bytes that the buffer may hold now, including bytes(). With `replication`, the
   /// result is at least the guaranteed share of one replica.
   std::size_t limit() const;
+  /// Returns true if the buffer must shed load. Other claims can cause that by growing.
   bool is_exceeded() const { return bytes_ > limit(); }
   /// See memory_account::bound().
   std::size_t bound() const { return bound_; }
+  /// Returns the account, which lives at least as long as the claim.
   const memory_account& account() const { return *account_; }
 
  private:

@@ -222,8 +222,9 @@ std::string find_leftover(deployment& cluster, duration limit) {
     for (std::size_t i = 0; i < memory_use_count; ++i) {
       const auto use = static_cast<memory_use>(i);
       const auto account = memory_account_of(&*cluster.world().node(name).context());
-      uses.push_back(std::make_shared<backlog_gauge>(backlog_gauge{
-          fmt::format("memory of {}", memory_use_name(use)), [=] { return account->held(use); }}));
+      uses.push_back(std::make_shared<backlog_gauge>(
+          backlog_gauge{fmt::format("memory of {}", memory_use_name(use)),
+                        [account, use] { return account->held(use); }}));
       occupied.emplace_back(name, uses.back());
     }
   return cluster.await(

@@ -337,11 +337,11 @@ TEST_F(SchemaCheck, RemembersAVersionThatRanWithoutTheMetadataGroup) {
   EXPECT_EQ(run("a", shop<NewItem>("2")), "");
 }
 
-class SchemaCheckOfANewCluster : public SchemaCheck {
+class SchemaCheckAtFirstStart : public SchemaCheck {
   void SetUp() override {}
 };
 
-TEST_F(SchemaCheckOfANewCluster, RemembersAVersionThatRanOnlyBeforeTheFirstView) {
+TEST_F(SchemaCheckAtFirstStart, RemembersAVersionThatRanOnlyBeforeTheFirstView) {
   for (const auto* node : {"a", "b", "c"}) {
     ASSERT_TRUE(cluster_.node(node).context()->view()->is_provisional);
     cluster_.node(node).crash();

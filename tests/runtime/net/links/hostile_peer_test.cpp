@@ -290,7 +290,7 @@ TEST(SendQueueMemory, RefusesOnlyTheLargeFramesOfASlowPeer) {
   const auto account = std::make_shared<memory_account>(256u << 20);
   account->fit_to(0);
   const auto frame_of_size = [](unsigned bytes) {
-    return make_frame<message::Hello>({}, [=](auto body) { body.initCluster(bytes); });
+    return make_frame<message::Hello>({}, [bytes](auto body) { body.initCluster(bytes); });
   };
   const auto large = frame_of_size(10u << 20);
   send_queue slow{64u << 20, account};

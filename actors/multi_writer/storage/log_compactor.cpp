@@ -34,8 +34,10 @@ bool log_compactor::has_work() {
                       (store_.records().usage().new_origins >= new_origins_max ||
                        growth >= std::max<std::uint64_t>(limits_.snapshot_bytes, snapshot_.bytes) ||
                        would_free_space());
+  // The log grows by whole segments, and allocates the next segment in advance.
   if (is_due && space_)
-    reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes);
+    reserved_space_ = space_->reserve_for_snapshot(store_.records().usage().bytes +
+                                                   2 * limits_.log.segment_bytes);
   return is_due && (!space_ || reserved_space_);
 }
 

@@ -107,6 +107,7 @@ class pending_requests {
   const instance_address& destination(request_sequence sequence) const {
     return *requests_.at(sequence).instance;
   }
+  time_point deadline(request_sequence sequence) const { return requests_.at(sequence).deadline; }
   reply_action on_reply(request_sequence sequence, std::uint64_t instance,
                         message::SingletonOutcome outcome);
   /// Returns the requests that are due for a retry or have timed out. `newest` is the newest known

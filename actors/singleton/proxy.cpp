@@ -98,7 +98,14 @@ class proxy final : public node_actor {
   void send_waiting() {
     const auto to = locator_.live_instance(now());
     if (to.none()) return;
-    for (const auto sequence : pending_.unsent()) send_to(sequence, to);
+    for (const auto sequence : pending_.unsent())
+      if (has_time_for_reply(sequence)) send_to(sequence, to);
+  }
+
+  /// A request that is sent just before its deadline ends as unknown. If it stays here, it is
+  /// rejected, and the client can retry it safely.
+  bool has_time_for_reply(request_sequence sequence) const {
+    return pending_.deadline(sequence) - now() >= requests_.at(sequence).timeout / 10;
   }
 
   void handle_location(message::SingletonLocation::Reader location,

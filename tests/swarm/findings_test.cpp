@@ -45,6 +45,16 @@ TEST(Findings, ACallToASingletonWithoutAnInstanceIsRejectedAlthoughHeartbeatsAre
   expect_no_finding(plan, 1);
 }
 
+TEST(Findings, ACallIsRejectedIfItsSingletonStartsJustBeforeTheDeadline) {
+  choices draw{963'264};
+  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
+}
+
+TEST(Findings, ANewVoterWhoseLogLacksItsPromotionIsNotReady) {
+  choices draw{962'279};
+  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
+}
+
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};

@@ -34,11 +34,14 @@ void follow(follower_actor* self, node_id leader) {
 }
 
 /// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
-/// of another. Its node must not look ready for that long.
+/// of another. Its status shows an election instead, as that of a candidate would, so that neither
+/// the verdict nor /readyz relies on a leader that has ended.
 void hide_silent_leader(follower_actor* self, message::ServiceStatus::Builder status) {
-  if (!election_timer::is_leader_alive(self, {}) &&
-      self->now() - self->state.last_contact > election_grace(self->node().timing))
-    status.setLeader("");
+  const auto silence = self->now() - self->state.last_contact;
+  const auto& timing = self->node().timing;
+  if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
+  status.setLeader("");
+  status.setElecting(silence <= election_grace(timing));
 }
 
 /// Enters a newer epoch and persists `new_vote`, which may name no candidate. Calls `on_done` when

@@ -19,7 +19,8 @@ inline bool overloads_disks(const scenario& plan) {
 /// "A node that does not serve gives way, on any network": the verdict and /readyz follow
 /// heartbeats, and so miss a disk or a link that stays slow or lossy. In a ring, a leadership also
 /// returns again and again to a node that cannot win, which starves writes that wait for all
-/// replicas. Returns true if `plan` has such a fault. The signals are then checked only after its
+/// replicas. A witness also stays ready while the only candidate wins and crashes in turn.
+/// Returns true if `plan` has such a fault. The signals are then checked only after its
 /// end.
 inline bool is_truth_deferred(const scenario& plan) {
   using enum fault_kind;
@@ -27,11 +28,14 @@ inline bool is_truth_deferred(const scenario& plan) {
   const bool waits_for_all = std::ranges::any_of(plan.file.shared, [](const auto& each) {
     return each.second.contains("acknowledge") && each.second.at("acknowledge") == "'all'";
   });
-  return std::ranges::any_of(plan.faults, [waits_for_all](const fault& each) {
+  const bool has_witness = std::ranges::any_of(
+      plan.file.shared, [](const auto& each) { return each.second.contains("witnesses"); });
+  return std::ranges::any_of(plan.faults, [&](const fault& each) {
     constexpr std::array kinds{slow_disk,  hang_disk,    loss,     corrupt,   delay,
                                delay_tail, delay_spikes, throttle, hold_large};
-    return each.lasts == lasting && (std::ranges::count(kinds, each.kind) > 0 ||
-                                     (each.kind == partition_ring && waits_for_all));
+    return each.lasts == lasting &&
+           (std::ranges::count(kinds, each.kind) > 0 || (each.kind == fail_writes && has_witness) ||
+            (each.kind == partition_ring && waits_for_all));
   });
 }
 

@@ -57,6 +57,8 @@ result<submit_options> parse_submit_options(const http_request& request,
         options.retry_age_ms == 0)
       return failure{errc::invalid_input,
                      "Understudy-Retry-Age: must be a positive number of milliseconds"};
+    if (options.idempotency_key == 0)
+      return failure{errc::invalid_input, "Understudy-Retry-Age: needs an Idempotency-Key"};
   }
   if (const auto parameter = query.find("acknowledge"); parameter != query.end()) {
     options.acknowledge = parse_acknowledgement(parameter->second);

@@ -34,6 +34,7 @@ constexpr std::string_view openapi_frame = R"json({
       "prefix": {"in": "query", "description": "Selects the keys with this prefix."},
       "limit": {"in": "query", "schema": {"type": "integer", "minimum": 1, "maximum": 1000}},
       "Idempotency-Key": {"in": "header", "description": "A retry with the same key is not executed again. Needs a replicated service."},
+      "Understudy-Retry-Age": {"in": "header", "schema": {"type": "integer", "minimum": 1, "maximum": 4294967295}, "description": "The milliseconds since the first attempt. With leader-follower replication, the status is 412 if the Idempotency-Key may be forgotten."},
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
       "Prefer": {"in": "header", "description": "wait=SECONDS sets how long the node waits for a late reply."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
@@ -259,8 +260,8 @@ class openapi_writer {
 
   openapi_node& add_call(const std::string& path, capnp::StructSchema request,
                          capnp::StructSchema reply, names parameters) {
-    parameters.insert(parameters.end(),
-                      {"acknowledge", "reads", "after", "Idempotency-Key", "If-Match"});
+    parameters.insert(parameters.end(), {"acknowledge", "reads", "after", "Idempotency-Key",
+                                         "Understudy-Retry-Age", "If-Match"});
     auto& operation = add_operation(path, "post", reply, parameters);
     operation["requestBody"] = {{"required", true},
                                 {"content", json_content(schemas_.refer_to(request, true))}};

@@ -62,7 +62,7 @@ def test_origins(cluster, allowed_port, other_port):
                      .then(result => window.result = result)""", cluster.url("a") + path)
         return wait_for("a response", lambda: page.run("return window.result"))
 
-    write = """method: "POST", body: '{"count":1}', headers: {"Idempotency-Key": location.port}"""
+    write = """method: "POST", body: '{"count":1}', headers: {"Idempotency-Key": location.port, "Understudy-Retry-Age": "1"}"""
     with contextlib.closing(Browser(cluster.directory)) as page:
         page.open("about:blank")
         for port, is_allowed in ((allowed_port, True), (other_port, False)):

@@ -45,6 +45,25 @@ TEST(RepeatedHttpRequest, IsExecutedOncePerIdempotencyKey) {
   EXPECT_NE(other.find("{\"integer\":2}"), std::string::npos) << other;
 }
 
+TEST(RepeatedHttpRequest, StatesAPositiveAgeBesideItsKey) {
+  process_cluster cluster;
+  cluster.start_all();
+  const auto leader = cluster.wait_for_leader();
+  ASSERT_FALSE(leader.empty());
+  const auto gets = [&](const char* text, const std::string& age, const std::string& key) {
+    return cluster
+               .http_post(leader, command_path, increment,
+                          key + "Understudy-Retry-Age: " + age + "\r\n")
+               .find(text) != std::string::npos;
+  };
+  const std::string key = "Idempotency-Key: k\r\n";
+  for (const auto* age : {"0", "-1", "1.5", "5s", "4294967296"})
+    EXPECT_TRUE(gets("must be a positive number", age, key)) << age;
+  EXPECT_TRUE(gets("needs an Idempotency-Key", "1", ""));
+  for (const auto* age : {"1", "4294967295"})
+    EXPECT_TRUE(eventually([&] { return gets("{\"integer\":1}", age, key); })) << age;
+}
+
 // The leader is killed repeatedly under load. Each transaction increments two keys, which must stay
 // equal.
 TEST(Transactions, ExecuteAtomicallyAndAtMostOnceDuringFailovers) {

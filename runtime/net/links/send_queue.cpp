@@ -20,14 +20,25 @@ bool is_urgent(const frame& f) {
 
 }  // namespace
 
-/// A slow peer gets half of what the account has left, so that the other buffers keep working, and
-/// each peer keeps room for a replication window. The last frame may overshoot, so a frame of any
-/// size passes once the queue has drained. The account never refuses a small frame, such as a vote.
-bool send_queue::has_room(std::size_t bytes) const {
+/// Returns true if a frame of `bytes` may be queued, and then counts it against the reserve if
+/// needed.
+///
+/// A peer gets half of what the other peers and buffers leave, so that any number of slow peers
+/// fit. However scarce memory is, the peers together keep a quarter of their bound for replication
+/// windows. The last frame may overshoot, so a frame of any size passes once the queue has drained.
+/// Small frames, such as votes, then use a reserve, which each written byte refills.
+bool send_queue::admit(std::size_t bytes) {
   constexpr std::size_t small_frame_bytes_max = 4u << 10;
-  if (inflight_.bytes() + bytes > bytes_max_) return false;
-  return bytes <= small_frame_bytes_max ||
-         inflight_.bytes() < std::max(inflight_.limit() / 2, inflight_.bound() / 8);
+  const auto own = inflight_.bytes();
+  if (own + bytes > bytes_max_) return false;
+  const auto& account = inflight_.account();
+  const auto windows = inflight_.bound() / 4;
+  const auto windows_left = windows - std::min(windows, account.held(memory_use::links) - own);
+  const auto reserve = account.guaranteed() / 4;
+  if (own < std::max({inflight_.limit() / 2, windows_left / 2, reserve})) return true;
+  if (bytes > small_frame_bytes_max || reserve_used_ >= reserve) return false;
+  reserve_used_ += bytes;
+  return true;
 }
 
 errc send_queue::push(const frame& f) {
@@ -35,7 +46,7 @@ errc send_queue::push(const frame& f) {
   const bool has_priority = is_urgent(f);
   std::lock_guard lock{mutex_};
   if (!open_) return errc::unreachable;
-  if (has_priority ? urgent_.size() >= urgent_max : !has_room(size)) return errc::overloaded;
+  if (has_priority ? urgent_.size() >= urgent_max : !admit(size)) return errc::overloaded;
   inflight_.add(size);
   (has_priority ? urgent_ : queued_).push_back(f);
   return errc::none;
@@ -52,6 +63,7 @@ void send_queue::close() {
   std::lock_guard lock{mutex_};
   open_ = false;
   inflight_.set(0);
+  reserve_used_ = 0;
   dropped[0].swap(queued_);
   dropped[1].swap(urgent_);
 }
@@ -72,6 +84,7 @@ void send_queue::drain_into(frame_stager& stager) {
 void send_queue::on_written(std::size_t bytes) {
   std::lock_guard lock{mutex_};
   inflight_.remove(std::min(bytes, inflight_.bytes()));
+  reserve_used_ -= std::min(bytes, reserve_used_);
 }
 
 std::size_t send_queue::inflight_bytes() const {

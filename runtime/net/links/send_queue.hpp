@@ -7,7 +7,7 @@
 /// exempt from the byte limit, because a full queue must not make this node appear dead. At most 16
 /// such frames are queued.
 ///
-/// The queued bytes count in the node's memory account, which may lower the limit for large frames.
+/// The queued bytes count in the node's memory account, which may lower the limit.
 
 #include <understudy/error.hpp>
 
@@ -42,12 +42,13 @@ class send_queue {
   std::size_t inflight_bytes() const;
 
  private:
-  bool has_room(std::size_t bytes) const;
+  bool admit(std::size_t bytes);
 
   const std::size_t bytes_max_;
   mutable std::mutex mutex_;
   bool open_ = false;
   memory_claim inflight_;
+  std::size_t reserve_used_ = 0;  ///< The bytes of small frames beyond the account's limit.
   std::deque<frame> queued_;
   std::deque<frame> urgent_;
 };

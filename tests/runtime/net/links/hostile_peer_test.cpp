@@ -307,6 +307,23 @@ TEST(SendQueueMemory, RefusesOnlyTheLargeFramesOfASlowPeer) {
   EXPECT_EQ(account->total_held(), 0u);
 }
 
+TEST(SendQueueMemory, FitsManySlowPeersIntoTheAccountOfAFullNode) {
+  for (const unsigned bytes : {2000u, 200'000u}) {
+    const auto account = std::make_shared<memory_account>(256u << 20);
+    account->fit_to(80u << 20);
+    const auto sent =
+        make_frame<message::Hello>({}, [bytes](auto body) { body.initCluster(bytes); });
+    std::deque<send_queue> peers;
+    while (peers.size() < 10) {
+      auto& slow = peers.emplace_back(64u << 20, account);
+      slow.open();
+      while (slow.push(sent) == errc::none) continue;
+      EXPECT_GT(slow.inflight_bytes(), 0u);
+    }
+    EXPECT_LE(account->total_held(), account->size()) << bytes;
+  }
+}
+
 TEST_F(HostilePeer, ThatNeverReadsDoesNotBlockShutdown) {
   cluster.timing.heartbeat_timeout = std::chrono::minutes{5};
   start_b();

@@ -8,7 +8,7 @@ namespace understudy {
 
 std::size_t user_connections_max(const memory_account& account, std::size_t bytes_each) {
   constexpr auto use = memory_use::connections;
-  if (account.held(use) + bytes_each <= account.left_for(use)) return SIZE_MAX;
+  if (account.held(use) + bytes_each <= account.left_for(use) / 2) return SIZE_MAX;
   return account.guaranteed() / bytes_each;
 }
 

@@ -18,8 +18,9 @@
 namespace understudy {
 
 /// Returns how many connections of `bytes_each` one user may have at a port: any number while
-/// `account` has room for another one, and otherwise as many as fit into a guaranteed share. Open
-/// connections are not taken back, so a share for all users together would lock out the operator.
+/// the connections hold less than half of what `account` has left for them, and otherwise as many
+/// as fit into a guaranteed share. Open connections are not taken back, so they must leave room for
+/// their requests, and a share for all users together would lock out the operator.
 std::size_t user_connections_max(const memory_account& account, std::size_t bytes_each);
 
 /// Divides a fixed number of slots, such as the connections of a port, among the users.

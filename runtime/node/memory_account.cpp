@@ -38,9 +38,14 @@ memory_account::memory_account(std::uint64_t node_limit)
 ///
 /// Gaps between records may take half of the headroom for good (rules::memory_room()). Up to there,
 /// the pool keeps the size that it has on a full node, so that large values stay readable.
+///
+/// Idle connections have no copies, so they do not raise the other half above that of a full node.
+/// Connections from before the records grew would otherwise end up with the whole pool.
 void memory_account::fit_to(std::uint64_t free_bytes) {
   const std::uint64_t shares = memory_use_count * guaranteed_;
-  const auto half = free_bytes / 2;
+  auto half = free_bytes / 2;
+  const auto surplus = half - std::min(half, rules::memory_headroom(node_limit_) / 2);
+  half += std::min<std::uint64_t>(held(memory_use::connections) / 2, surplus);
   pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
 }
 

@@ -308,7 +308,7 @@ class http_connection_table {
 
   /// Returns the limit on all bodies that applies to `request`. Operators get up to twice as much,
   /// so that clients cannot hold up a restore. A client's largest body of 1 MiB, which needs twice
-  /// its size, fits even while idle connections hold the whole pool.
+  /// its size, fits even while other buffers hold the whole pool.
   std::size_t body_bytes_max(const http_request& request) const {
     const auto at_least = [this](std::size_t shares) {
       return std::clamp(shares * account_->guaranteed(), body_memory_.limit(),

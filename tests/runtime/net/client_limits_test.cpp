@@ -140,6 +140,13 @@ TEST_F(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) 
   EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200"));
 }
 
+TEST_F(HttpClientLimits, IdleConnectionsLeaveHalfOfThePool) {
+  memory_claim others{memory->account(), memory_use::replication};
+  others.set(others.limit() - (2u << 20));
+  EXPECT_THAT(get_until_refused("peek", "/").second, HasSubstr("while memory is scarce"));
+  EXPECT_GE(memory->account()->left_for(memory_use::replies), 1u << 20);
+}
+
 TEST_F(HttpClientLimits, AProbeIgnoresAWrongSecret) {
   EXPECT_THAT(get("eve", "/readyz"), AllOf(StartsWith("HTTP/1.1 200"), HasSubstr("{}")));
 }

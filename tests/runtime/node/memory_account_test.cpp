@@ -79,6 +79,15 @@ TEST(MemoryAccount, IsEmptyAfterSeveralThreadsHaveUsedIt) {
   EXPECT_EQ(account->left_for(memory_use::replies), before);
 }
 
+TEST(MemoryAccount, KeepsThePoolOfAFullNodeBesideEarlierConnections) {
+  const auto account = account_of_full_node(256u << 20);
+  const auto before = account->left_for(memory_use::replies);
+  memory_claim idle{account, memory_use::connections};
+  idle.set(60u << 20);
+  account->fit_to(rules::memory_headroom(256u << 20) + idle.bytes());
+  EXPECT_GE(account->left_for(memory_use::replies), before);
+}
+
 TEST(MemoryAccount, KeepsLargeValuesReadableWhileGapsTakeHalfOfTheHeadroom) {
   memory_account account{256u << 20};
   account.fit_to(rules::memory_headroom(256u << 20) / 2);

@@ -285,10 +285,8 @@ class http_connection_table {
       close(entries_[unauthenticated].begin());
     for (const auto candidates : {reading, unauthenticated, responding})
       for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
-        const bool too_many = size() > connections_max_;
-        if (!too_many && (candidates != reading || body_memory_.bytes() <= bytes_max)) return;
-        const auto oldest = at++;
-        if (oldest != connection && (too_many || oldest->bytes > 0)) close(oldest);
+        if (size() <= connections_max_) return;
+        if (const auto oldest = at++; oldest != connection) close(oldest);
       }
   }
 
@@ -346,8 +344,6 @@ class http_connection_table {
   std::size_t connections_max() const { return connections_max_; }
 
  private:
-  static constexpr std::size_t bytes_max = 128u << 20;
-
   std::size_t share_max() const { return user_connections_max(*account_, idle_bytes_); }
   /// Applies share_max() to `usual` connections if the node has no users, and thus no shares.
   std::size_t fit_to_account(handle connection, std::size_t usual) const {

@@ -6,8 +6,8 @@
 /// runs long jobs. A request that waits for the cluster occupies no thread.
 ///
 /// Limits, in addition to http_timeouts and the size limits in request_filter.hpp:
-/// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp,
-///   and at most 128 MiB of bodies. Beyond a limit, the server closes the least recently active
+/// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
+///   Beyond that limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
 ///   for a handler are never closed.
 /// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or as

@@ -129,11 +129,15 @@ std::size_t memory_claim::limit() const {
 
 /// The idle sizes are measured (docs/reference/performance.md). Under load, each replica also fills
 /// the smallest cache of log entries (raft::partition_limits()).
-std::uint64_t rules::memory_limit_min(std::size_t replicas) {
+///
+/// Overwrites add idempotency keys even on a full node, and a replica must not evict keys for lack
+/// of memory. The keys must therefore also fit into the half of the headroom that has no claims.
+std::uint64_t rules::memory_limit_min(std::size_t replicas, std::uint64_t key_bytes) {
   constexpr std::uint64_t idle_node_bytes = 25u << 20;
   constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;
   auto limit = idle_node_bytes;
-  while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes)
+  while (limit - memory_headroom(limit) <= idle_node_bytes + replicas * replica_bytes + key_bytes ||
+         memory_headroom(limit) / 2 < key_bytes)
     limit += 1u << 20;
   return limit;
 }

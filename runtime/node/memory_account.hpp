@@ -128,8 +128,8 @@ class memory_claim {
 namespace rules {
 
 /// Returns the smallest memory limit, a whole number of mebibytes, under which a node with
-/// `replicas` replicas has room for records.
-std::uint64_t memory_limit_min(std::size_t replicas);
+/// `replicas` replicas, whose idempotency keys may take `key_bytes`, has room for records.
+std::uint64_t memory_limit_min(std::size_t replicas, std::uint64_t key_bytes);
 
 }  // namespace rules
 

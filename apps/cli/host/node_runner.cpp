@@ -5,6 +5,7 @@
 #include "actors/http/openapi.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "actors/replica/idempotency_rules.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/node_configuration.hpp"
@@ -148,22 +149,27 @@ class app_assembly final : public node_assembly {
         !config_.existing &&
         !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
     std::size_t count = 0;
+    std::uint64_t key_bytes = 0;
     for (const auto& each : application_.services) {
       const auto* settings = config_.find_service(each.name());
       if (settings == nullptr || settings->replication == replication_pattern::none) continue;
-      if (settings->replicas == 0)
-        count += settings->partitions;
-      else if (is_founding)
-        count += settings->partitions * std::min<std::size_t>(settings->replicas, nodes) / nodes;
+      if (settings->replicas != 0 && !is_founding) continue;
+      const auto copies =
+          settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);
+      const auto own = settings->partitions * copies / nodes;
+      count += own;
+      key_bytes += own * partition_idempotency_limits(*settings).bytes;
     }
-    const auto needed = rules::memory_limit_min(count);
+    const auto needed = rules::memory_limit_min(count, key_bytes);
     if (count == 0 || local_.is_witness || limit >= needed) return done{};
     return failure{
         errc::invalid_config,
         fmt::format(
             "the {} partitions of node {} need {} of memory before any record, and the "
-            "node has {}; raise memory_max or the container's limit, or use fewer partitions",
-            count, local_.name, mebibytes_text(needed), mebibytes_text(limit))};
+            "node has {}; raise memory_max or the container's limit, use fewer partitions, or "
+            "lower idempotency_memory ({} in total)",
+            count, local_.name, mebibytes_text(needed), mebibytes_text(limit),
+            mebibytes_text(key_bytes))};
   }
 
   const app application_;

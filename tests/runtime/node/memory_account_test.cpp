@@ -95,8 +95,10 @@ TEST(MemoryAccount, KeepsLargeValuesReadableWhileGapsTakeHalfOfTheHeadroom) {
 }
 
 TEST(MemoryAccount, NamesTheLimitThatPartitionsNeed) {
-  EXPECT_LE(rules::memory_limit_min(100), 128u << 20);
-  EXPECT_EQ(rules::memory_limit_min(1000), 481u << 20);
+  EXPECT_LE(rules::memory_limit_min(100, 4u << 20), 128u << 20);
+  EXPECT_EQ(rules::memory_limit_min(1000, 0), 481u << 20);
+  EXPECT_EQ(rules::memory_limit_min(1000, 7u << 20), 489u << 20);
+  EXPECT_EQ(rules::memory_limit_min(2, 64u << 20), 640u << 20);
 }
 
 }  // namespace

@@ -79,9 +79,14 @@ bool backpressure::poll_loading() {
 
 /// Returns true if the client has large input, and enough bytes are in flight already. More would
 /// only lengthen the queues in the links and in the log, where small commands must wait as well.
+/// All partitions share the links and the memory, so the window grows with the partitions only
+/// while the account has room for a command's copies in the frontend, the link and the leader.
 bool backpressure::waits_for_window(const redis_client& client) const {
-  return batcher_.bytes_in_flight() >= large_input_window_bytes * partitions_ &&
-         has_large_input(client);
+  constexpr std::size_t copies = 4;
+  return has_large_input(client) &&
+         batcher_.bytes_in_flight() >= std::clamp(buffer_memory_.limit() / copies,
+                                                  large_input_window_bytes,
+                                                  large_input_window_bytes * partitions_);
 }
 
 bool backpressure::may_read(const redis_client& client) const {

@@ -435,6 +435,8 @@ def all_at_once(cluster):
     for steps in inputs:
         next(steps)
     writer = cluster.redis("writer")
+    # A full node rejects new keys, so the light client must find its keys there.
+    writer.pipeline([["SET", f"bank:{kind}:{node}", "x" * 100] for kind in ("Redis", "Http") for node in NODES])
     for first in itertools.count(0, 100):
         replies = writer.pipeline([["SET", f"fill:{first + i}", "v" * 4000] for i in range(100)])
         if all(reply.startswith("-OOM") for reply in replies):

@@ -95,9 +95,7 @@ std::size_t memory_account::total_held() const {
 void memory_account::add(memory_use use, std::int64_t bytes) {
   const auto before = held_[static_cast<std::size_t>(use)].fetch_add(bytes);
   const auto loan = borrowed_part(before + bytes) - borrowed_part(before);
-  if (loan == 0) return;
-  const auto borrowed = borrowed_ += loan;
-  if (loan > 0 && borrowed > pool_) ++overdraft_count_;
+  if (loan != 0) borrowed_ += loan;
 }
 
 std::int64_t memory_account::borrowed_part(std::int64_t bytes) const {

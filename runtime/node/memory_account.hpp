@@ -66,8 +66,6 @@ class memory_account {
   std::size_t held(memory_use use) const;
   /// Returns the bytes of all claims.
   std::size_t total_held() const;
-  /// Returns how often a claim has grown beyond the pool.
-  std::uint64_t overdraft_count() const { return overdraft_count_; }
 
  private:
   friend class memory_claim;
@@ -80,7 +78,6 @@ class memory_account {
   std::atomic<std::int64_t> pool_{0};
   std::atomic<std::int64_t> borrowed_{0};  ///< What the uses hold beyond their guaranteed shares.
   std::array<std::atomic<std::int64_t>, memory_use_count> held_{};
-  std::atomic<std::uint64_t> overdraft_count_{0};
 };
 
 /// Returns the account of `node`. A null node, or a node without a memory limit, gets a new account

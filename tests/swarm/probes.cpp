@@ -205,11 +205,32 @@ std::string find_false_signal(deployment& cluster) {
   return {};
 }
 
-std::string find_overdraft(deployment& cluster) {
-  for (const auto& name : cluster.reachable())
-    if (memory_account_of(&*cluster.world().node(name).context())->overdraft_count() > 0)
-      return "the buffers of " + name + " have exceeded the memory account";
-  return {};
+std::string find_overdraft(deployment& cluster, duration limit) {
+  constexpr auto use = memory_use::replication;
+  constexpr std::size_t room = 128u << 10;
+  if (cluster.config().find_service("kv") == nullptr) return {};
+  const auto nodes = cluster.reachable();
+  std::deque<memory_claim> ballasts;
+  for (const auto& name : nodes) {
+    auto& ballast = ballasts.emplace_back(&*cluster.world().node(name).context(), use);
+    ballast.set(ballast.limit() - room);
+  }
+  std::vector<call_result<kv::Reply>> calls;
+  for (std::size_t i = 0; i < 48; ++i)
+    calls.push_back(call_kv(cluster.client(nodes[i % nodes.size()]),
+                            {"SET", "flood", std::string(room / 16, 'x')}));
+  std::string finding;
+  const auto has_ended = [&] {
+    // A full buffer has a reserve of half its size (user_reserve.hpp).
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      if (const auto held = ballasts[i].account().held(use) - ballasts[i].bytes();
+          held > room + room / 2)
+        finding = fmt::format("the writes have exceeded the memory account\n  {} of {} bytes on {}",
+                              held, room, nodes[i]);
+    return !finding.empty() ||
+           std::ranges::all_of(calls, [](const auto& each) { return each.outcome().has_value(); });
+  };
+  return cluster.world().run_until(has_ended, limit) ? finding : "a write has no outcome";
 }
 
 std::string find_leftover(deployment& cluster, duration limit) {

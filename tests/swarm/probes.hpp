@@ -18,7 +18,8 @@ std::string find_false_signal(deployment& cluster);
 /// Looks for a queue, budget or table that stays occupied for `limit`, or an ended actor that stays
 /// in memory for that long. See node_context::inspect_backlog(). Includes the memory account.
 std::string find_leftover(deployment& cluster, duration limit);
-/// Looks for a running node whose buffers have exceeded its memory account since its start.
-std::string find_overdraft(deployment& cluster);
+/// Takes nearly all of each node's memory account, floods kv with writes, and looks for a node that
+/// holds more than was left. Call at rest. The writes must end within `limit`.
+std::string find_overdraft(deployment& cluster, duration limit);
 
 }  // namespace understudy::swarm

@@ -89,6 +89,7 @@ class trial {
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     check_truth();
     check_safety();
+    require("memory", find_overdraft(cluster_, timeout_of(cluster_)));
     check_leftovers();
     if (admin_.last_backup()) check_restore(*admin_.last_backup());
   }
@@ -270,7 +271,6 @@ class trial {
     require("safety", audit_registers(record_, cluster_));
     require("safety", audit_jobs(record_, cluster_));
     require("safety", audit_leases(cluster_));
-    require("safety", find_overdraft(cluster_));
     require_soon(
         cluster_, "safety", [this] { return audit_watches(record_, cluster_); },
         2 * cluster_.config().timing.request_timeout);

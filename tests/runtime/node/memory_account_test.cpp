@@ -39,7 +39,6 @@ TEST(MemoryAccount, FitsAllSharesIntoTheHeadroomFrom128MiBTo64GiB) {
     }
     ASSERT_LE(account->total_held(), account->size());
     ASSERT_LE(account->size(), rules::memory_headroom(mebibytes << 20) / 2);
-    ASSERT_EQ(account->overdraft_count(), 0u);
   }
 }
 
@@ -58,7 +57,6 @@ TEST(MemoryAccount, KeepsTheGuaranteesDuringAnOverdraft) {
     memory_claim stuck{account, memory_use::replication};
     stuck.set(account->size());
     EXPECT_TRUE(stuck.is_exceeded());
-    EXPECT_EQ(account->overdraft_count(), 1u);
     EXPECT_EQ(bodies.limit(), account->guaranteed());
     EXPECT_GT(memory_claim(account, memory_use::replication).limit(), 0u) << "another partition";
   }

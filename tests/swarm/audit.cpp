@@ -10,9 +10,15 @@ tally_promises promises_of(deployment& cluster, const std::string& service) {
           .keeps_async_writes = pattern != replication_pattern::leader_follower &&
                                 !cluster.damage.has_lost_disk &&
                                 !cluster.damage.abandoned_hand_overs.contains(service),
-          .has_fresh_reads = !cluster.ever(service, [&](const service_config& each) {
-            return each.read_lease && each.clock_drift_ppm < cluster.damage.drift_ppm;
-          })};
+          .has_fresh_reads = !cluster.ever(service,
+                                           [&](const service_config& each) {
+                                             return each.read_lease &&
+                                                    each.clock_drift_ppm < cluster.damage.drift_ppm;
+                                           }),
+          .keeps_keys = !cluster.damage.forgets_keys,
+          .has_true_ages = !cluster.damage.faults.contains(fault_kind::clock_jump) &&
+                           cluster.damage.drift_ppm == 0 &&
+                           !cluster.damage.faults.contains(fault_kind::pause)};
 }
 
 template <class Reply>

@@ -24,7 +24,7 @@ const key_values service_keys{{"acknowledge", {"'async'", "'quorum'", "'all'"}},
                               {"read_lease", {"true"}},
                               {"clock_drift_ppm", {"100", "100000", "500000"}},
                               {"replicas", {"1", "2", "3", "3", "3", "4", "5"}},
-                              // The checkers expect that no key is forgotten before its retry.
+                              // Only scenario::forgets_keys may drop a key before its retry.
                               {"idempotency_seconds", {"100000000", "2147483647"}},
                               {"idempotency_memory", {"'24MiB'", "'32MiB'"}},
                               {"coordinator", {"'client'"}}};

@@ -68,6 +68,7 @@ deployment::deployment(const scenario& plan)
              {}),
       views_(world_, {}),
       console_(world_, config()) {
+  damage.forgets_keys = plan.forgets_keys;
   outside.now = [this] { return world_.now(); };
   addresses.attach(world_);
   add_checks();
@@ -156,7 +157,10 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   return make_program(
       application, *started,
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
-      has_tight_limits_ ? tighten : limits_adjuster{})(system, node);
+      [this](raft::group_limits& limits) {
+        if (has_tight_limits_) tighten(limits);
+        if (damage.forgets_keys) limits.idempotency.bytes = 2048;
+      })(system, node);
 }
 
 /// Follows configure_from_file() and the command `run --join`, which need sockets.

@@ -55,6 +55,15 @@ TEST(Findings, ANewVoterWhoseLogLacksItsPromotionIsNotReady) {
   EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
 }
 
+TEST(Findings, ARetryWhoseKeyIsForgottenIsNotExecutedAgain) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.work = {"kv_tallies"};
+  plan.habits = {"retries"};
+  plan.requests = 800;
+  plan.forgets_keys = true;
+  expect_no_finding(plan, 1);
+}
+
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};

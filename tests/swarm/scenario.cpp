@@ -66,6 +66,7 @@ scenario draw_scenario(choices& draw) {
   plan.file = draw_cluster_file(draw);
   const auto config = *plan.file.parse();
   plan.has_tight_limits = draw.on("tight_limits", 0.3);
+  plan.forgets_keys = draw.on("forgets_keys", 0.2);
   plan.starts_early = draw.on("starts_early", 0.2);
   const duration heartbeat = std::min(config.timing.heartbeat, config.timing.leader_heartbeat);
   plan.distance = draw.pick<duration>("distance", {}, {heartbeat / 20, heartbeat / 4}, 0.4);
@@ -104,9 +105,10 @@ std::string to_string(const scenario& plan) {
                       fmt::join(plan.habits, ", "));
   constexpr std::array triggers{"", ", faults follow log records",
                                 ", faults follow acknowledgements"};
-  text += fmt::format("distance {} us, disk slowdowns {}{}{}{}\n", plan.distance / 1us,
+  text += fmt::format("distance {} us, disk slowdowns {}{}{}{}{}\n", plan.distance / 1us,
                       plan.disk_slowdowns, triggers.at(static_cast<std::size_t>(plan.trigger)),
                       plan.has_tight_limits ? ", tight limits" : "",
+                      plan.forgets_keys ? ", few idempotency keys" : "",
                       plan.starts_early ? ", early start" : "");
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   for (const auto& each : plan.commands)

@@ -30,6 +30,8 @@ struct scenario {
   cluster_file file;
   /// Shrinks Raft's windows, which have no key, so that a short run fills them.
   bool has_tight_limits = false;
+  /// Leaves each Raft group room for about ten idempotency keys, fewer than any setting allows.
+  bool forgets_keys = false;
   /// True if faults and commands do not wait until the new cluster is healthy.
   bool starts_early = false;
   /// The usual delay of a frame, and the slowdown of each node's disk. Both widen the windows for a

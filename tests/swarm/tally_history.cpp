@@ -90,6 +90,20 @@ bool tally_history::is_retried(const tally_operation& write) const {
   return write.digit && std::ranges::count(operations_, write.digit, &tally_operation::digit) > 1;
 }
 
+/// The age of a retry makes up for a forgotten key, unless the retry overtakes the first attempt or
+/// arrives after its own timeout.
+bool tally_history::is_deduplicated(int digit, const tally_promises& promised) const {
+  if (!is_raft(promised)) return false;
+  if (promised.keeps_keys) return true;
+  auto previous_end = duration::min();
+  for (const auto& each : operations_) {
+    if (each.digit != digit) continue;
+    if (each.outcome != outcome_kind::done || each.invoked_at <= previous_end) return false;
+    previous_end = each.completed_at;
+  }
+  return promised.has_true_ages;
+}
+
 std::string tally_history::check_executions(const tally_operation& reader,
                                             const tally_promises& promised) const {
   std::array<int, digits_max + 2> possible{};
@@ -99,7 +113,7 @@ std::string tally_history::check_executions(const tally_operation& reader,
       ++possible.at(static_cast<std::size_t>(*each.digit));
   for (int digit = 0; const auto attempts : possible) {
     if (executions_in(reader.value, digit) >
-        (is_raft(promised) ? std::min(attempts, 1) : attempts)) {
+        (attempts > 1 && is_deduplicated(digit, promised) ? 1 : attempts)) {
       std::string text =
           attempts == 0 ? "a rejected write was executed" : "a write was executed twice";
       for (const auto& each : operations_)

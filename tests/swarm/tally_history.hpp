@@ -40,6 +40,8 @@ struct tally_promises {
   bool keeps_commits = true;
   bool keeps_async_writes = true;
   bool has_fresh_reads = true;  ///< False if the clocks have drifted more than a lease allows.
+  bool keeps_keys = true;       ///< False if an idempotency key may be forgotten before its retry.
+  bool has_true_ages = true;    ///< False if a retry may be older than it states.
 };
 
 class tally_history {
@@ -63,6 +65,7 @@ class tally_history {
 
  private:
   std::string check_executions(const tally_operation& reader, const tally_promises& promised) const;
+  bool is_deduplicated(int digit, const tally_promises& promised) const;
   bool is_retried(const tally_operation& write) const;
 
   std::deque<tally_operation> operations_;

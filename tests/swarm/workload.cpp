@@ -281,8 +281,15 @@ void workload::send_tally_to(const std::string& key, bool is_read, request next)
   }
   if (!is_read && shows("retries", 0.3)) {
     next.options.idempotency_key = next.id;
-    send_later(draw_retry_delay(), next,
-               [this, key, started](const request& retry) { attempt_tally(retry, key, started); });
+    const auto delay = draw_retry_delay();
+    auto later = next;
+    if (plan_.forgets_keys)
+      later.options.retry_age_ms = static_cast<std::uint32_t>(delay / 1ms + 1);
+    // The audits of watches and of background work allow no second execution.
+    if (!plan_.forgets_keys || next.of->group == "kv")
+      send_later(delay, later, [this, key, started](const request& retry) {
+        attempt_tally(retry, key, started);
+      });
   }
   attempt_tally(next, key, started);
 }
@@ -381,7 +388,7 @@ void workload::send_background(request next) {
   };
   if (shows("retries", 0.3)) {
     next.options.idempotency_key = next.id;
-    send_later(draw_retry_delay(), next, attempt);
+    if (!plan_.forgets_keys) send_later(draw_retry_delay(), next, attempt);
   }
   attempt(next);
 }

@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 
 from cluster import PATIENCE_S, Cluster, wait_for
@@ -90,7 +91,7 @@ class Machines(Cluster):
     def start(self, nodes, **options):
         """Runs each node with its port as its group id, by which cut() tells the senders on loopback apart."""
         for node in nodes:
-            super().start([node], group=self.link_ports[node], **options)
+            super().start([node], wrapper=("env", f"SOAK_LIVE_BYTES={node}.live"), group=self.link_ports[node], **options)
 
     def cut(self, links):
         """Silently drops all packets between the two nodes of each pair in `links`, and repairs all other links."""
@@ -114,5 +115,7 @@ class Machines(Cluster):
         """Returns the resources that `node` holds. The memory excludes mapped files, which the kernel loads and drops."""
         process = pathlib.Path(f"/proc/{self.processes[node].pid}")
         status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
+        counter = self.directory / f"{node}.live"  # See live_bytes.cpp. A build with a sanitizer has no such file.
+        live = int.from_bytes(counter.read_bytes(), sys.byteorder, signed=True) if counter.exists() else 0
         return {"memory KiB": int(status["RssAnon"].split()[0]), "disk KiB": shutil.disk_usage(self.directory / node).used // 1024,
-                "descriptors": len(os.listdir(process / "fd")), "threads": int(status["Threads"])}
+                "live KiB": live // 1024, "descriptors": len(os.listdir(process / "fd")), "threads": int(status["Threads"])}

@@ -26,7 +26,7 @@ from flood import flood
 from machines import Machines
 
 # The growth that is no leak: a constant, and an amount per transfer for the cached reply of its Idempotency-Key.
-GROWTH_MAX = {"memory KiB": (16384, 0.5), "disk KiB": (4096, 0.5), "descriptors": (16, 0), "threads": (4, 0)}
+GROWTH_MAX = {"memory KiB": (16384, 0.5), "live KiB": (8192, 0.5), "disk KiB": (4096, 0.5), "descriptors": (16, 0), "threads": (4, 0)}
 
 
 def verdict_of(cluster, node):

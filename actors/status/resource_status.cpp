@@ -47,10 +47,12 @@ std::vector<std::pair<const char*, std::uint64_t>> memory_by_holder(const memory
   return holders;
 }
 
-void fill_memory_holders(message::NodeStatus::Usage::Builder out, const memory_limit& memory) {
+void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit& memory) {
   auto holders = memory_by_holder(memory);
+  auto& keys = holders.emplace_back("idempotency_keys", 0).second;
+  for (const auto service : status.asReader().getServices()) keys += service.getIdempotencyBytes();
   std::erase_if(holders, [](const auto& each) { return each.second == 0; });
-  auto list = out.initHolders(static_cast<unsigned>(holders.size()));
+  auto list = status.getMemory().initHolders(static_cast<unsigned>(holders.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     list[i].setName(holders[i].first);
     list[i].setBytes(holders[i].second);
@@ -63,7 +65,7 @@ void add_resource_status(const node_context& node, message::NodeStatus::Builder 
   if (node.memory) {
     const auto memory = node.memory->status();
     fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);
-    fill_memory_holders(status.getMemory(), *node.memory);
+    fill_memory_holders(status, *node.memory);
   }
   const auto disk = file_system_usage(node);
   if (!disk) return;

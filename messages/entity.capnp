@@ -265,9 +265,7 @@ struct OutboxReply {
   blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
   events @5 :List(Text);     # Sentences for the operator's log.
   nowMillis @6 :Int64;       # The time of the partition.
-  isPostponed @7 :Bool;
-  # deliver and fireTimers: true if no handler has run, because of pauseDelivery or because the
-  # node's budget for background work is exhausted.
+  isPostponed @7 :Bool;      # deliver: true if no handler has run, because of pauseDelivery.
   pauseEndedEarly @8 :Bool;  # resumeDelivery: true if messages may have been handled meanwhile.
   resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.
   congestedJobs @10 :List(Data);  # fireTimers: the jobs that must wait for a backlog to shrink.

@@ -58,8 +58,11 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
         on_reply(&reply);
       };
   ++pending_count_;
+  // Deliveries and timers have a lane each, so that their handlers hold up no other step.
+  request_flow flow;
+  if (request.isDeliver() || request.isFireTimers()) flow.lane = request.which();
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
-                             std::move(on_outcome), options});
+                             std::move(on_outcome), options, std::nullopt, flow});
 }
 
 void outbox_client::report_blocked(const std::string& reason, duration retry_delay,

@@ -187,12 +187,6 @@ class relay final : public node_actor {
     wake_at(was_last ? now() : step.not_before);
   }
 
-  /// Returns the delay after a postponed request. The delay is random, because otherwise the same
-  /// channels would always be the first to find the receiver's budget refilled.
-  duration postponed_delay() const {
-    return relay_retry_delay / 100 * static_cast<int>(1 + node().ports.random->next() % 100);
-  }
-
   /// Runs once per second.
   void tick() {
     // The partitions' clocks do not follow a step of the wall clocks at once, but drift towards
@@ -484,7 +478,7 @@ class relay final : public node_actor {
           progress.fetch_count =
               std::clamp(2 * (progress.has_unfinished_batch ? handled : progress.fetch_count),
                          messages_per_fetch_min, messages_per_fetch_max);
-          if ((*reply)->getIsPostponed()) return end(progress, postponed_delay());
+          if ((*reply)->getIsPostponed()) return end(progress, relay_retry_delay);
           if (through.getNumber() > 0) {
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
             progress.stuck_for = {};
@@ -534,9 +528,7 @@ class relay final : public node_actor {
           if (has_fired) fired.timers.stuck_for = {};
           // Without progress, the local index lags behind the replica that has executed the
           // request.
-          end(fired.timers, (*reply)->getIsPostponed() ? postponed_delay()
-                            : has_fired                ? 0ms
-                                                       : relay_retry_delay / 10);
+          end(fired.timers, has_fired ? 0ms : relay_retry_delay / 10);
           on_timers_fired(partition, **reply, local_ms);
         });
   }

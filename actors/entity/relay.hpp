@@ -20,7 +20,7 @@
 /// the sender has erased.
 ///
 /// The receiver handles only as many messages as fit into one slice of time
-/// (background_budget.hpp), and the next batch starts with the rest. Timers are fired likewise.
+/// (request_scheduler.hpp), and the next batch starts with the rest. Timers are fired likewise.
 ///
 /// On a graceful shutdown, the relay starts no further effect, and waits until the results of the
 /// running effects are committed, for at most effects_drain_timeout.

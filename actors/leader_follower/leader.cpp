@@ -331,7 +331,7 @@ caf::behavior leader(leader_actor* self) {
   s.quiescence.subscribe();
   schedule_key_expiry(self);
   start_periodic_tasks(
-      *self, self->group().service, self->group().name,
+      *self, s.requests, self->group().service, self->group().name,
       [self](const service::periodic_task& periodic) { return run_periodic_task(self, periodic); });
   return self->serve_role(
       s.quiescence.unquiescing_handlers(leader_handlers(self)),

@@ -73,7 +73,7 @@ class leader final : public node_actor {
     auto& data = core_->local_store();
     data.requests().mark_evicted_until(data.clock().next(node().cluster_time_ms()));
     start_inspection(core_->inspection());
-    start_periodic_tasks(*this, group_.service, group_.name(),
+    start_periodic_tasks(*this, requests_, group_.service, group_.name(),
                          std::bind_front(&leader::run_periodic_task, this));
   }
 

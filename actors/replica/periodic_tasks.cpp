@@ -8,6 +8,7 @@ namespace understudy {
 namespace {
 
 struct scheduled_task {
+  request_queue& queue;
   const service::periodic_task& definition;
   std::string group;
   std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
@@ -16,7 +17,7 @@ struct scheduled_task {
 
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
                        bool has_more) {
-  self.after(scheduled->definition.next_delay(has_more), [&self, scheduled] {
+  const auto run = [&self, scheduled] {
     const auto outcome = scheduled->run(scheduled->definition);
     if (!outcome) return;
     // execute() has already logged an internal error.
@@ -29,17 +30,20 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
                                                         " failed and changed nothing: " + reason);
     scheduled->last_error = std::move(reason);
     schedule_next_run(self, scheduled, outcome->has_more);
-  });
+  };
+  self.after(scheduled->definition.next_delay(has_more),
+             [&self, &queue = scheduled->queue, run] { queue.submit(self, run); });
 }
 
 }  // namespace
 
 void start_periodic_tasks(
-    node_actor& self, const service& svc, const std::string& group,
+    node_actor& self, request_queue& queue, const service& svc, const std::string& group,
     std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
   for (const auto& definition : svc.periodic_tasks())
     schedule_next_run(
-        self, std::make_shared<scheduled_task>(scheduled_task{definition, group, run}), false);
+        self, std::make_shared<scheduled_task>(scheduled_task{queue, definition, group, run}),
+        false);
 }
 
 }  // namespace understudy

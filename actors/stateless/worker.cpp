@@ -65,7 +65,7 @@ void stateless_worker::on_exit() {
 caf::behavior stateless_worker::make_behavior() {
   register_as(replica_key(service_.name()));
   start_periodic_tasks(
-      *this, service_, service_.name(), [this](const service::periodic_task& periodic) {
+      *this, requests_, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};
         return std::optional{
             understudy::execute(service_, periodic, records, node(), request_bytes_)};

@@ -126,26 +126,19 @@ class outbox_step {
     return false;
   }
 
-  /// Ends a request that may run no handler now. The relay repeats the request later.
-  void postpone() {
-    reply_.setIsPostponed(true);
-    view_.read_only();
-  }
-
-  bool is_budget_exhausted() const {
-    return host_.background().is_exhausted() && !mutant(bug::background_budget_ignored);
-  }
-
   /// Returns true if the request must leave the remaining messages or timers to a later request.
-  bool must_yield(const background_slice& slice) const {
-    return dispatcher_.is_batch_full() || (slice.is_over() && !mutant(bug::backlog_not_sliced));
+  bool must_yield() const {
+    return dispatcher_.is_batch_full() ||
+           (host_.node().ports.clock->now() >= slice_end_ && !mutant(bug::backlog_not_sliced));
   }
 
   /// Handles the messages after the channel's inbox position in order, and advances the position in
   /// the same log entry. The position makes a repeated delivery harmless.
   void deliver(OutboxRequest::Deliver::Reader delivery) {
-    if (is_delivery_paused() || is_budget_exhausted()) return postpone();
-    const background_slice slice{host_.background()};
+    if (is_delivery_paused()) {
+      reply_.setIsPostponed(true);
+      return view_.read_only();
+    }
     const std::string source = delivery.getSource();
     small_message_builder position;
     position.setRoot(*stored_position{outbox_.get(section::inbox, source)});
@@ -154,7 +147,7 @@ class outbox_step {
     for (const auto bytes : delivery.getMessages()) {
       const stored_message sent{bytes};
       if (is_after(*sent, inbox) || mutant(bug::message_handled_twice)) {
-        if (must_yield(slice)) break;
+        if (must_yield()) break;
         const auto work = key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
                                                sent->getCreatedMillis(), sent->getNumber()));
         if (const auto reason = dispatcher_.receive(work, *sent); !reason.empty()) {
@@ -196,17 +189,15 @@ class outbox_step {
   /// Fires the timers and jobs that are due.
   void fire_timers(capnp::List<capnp::Data>::Reader names, bool only_reclaims) {
     if (names.size() == 0) return view_.read_only();  // The relay only asks for the time.
-    if (is_budget_exhausted()) return postpone();
-    const background_slice slice{host_.background()};
     std::vector<record_bytes> waiting;
     std::vector<capnp::Data::Reader> congested;
     for (const auto each : names) {
-      if (must_yield(slice)) break;
+      if (must_yield()) break;
       const auto obstacle = dispatcher_.fire(text_of(each), only_reclaims);
       // Each firing handles one of the messages that are set aside.
       if (obstacle == "" &&
           text_of(each).starts_with(scheduled_name(section::job, resume_job_name(""))))
-        while (!must_yield(slice) && dispatcher_.fire(text_of(each)) == "") continue;
+        while (!must_yield() && dispatcher_.fire(text_of(each)) == "") continue;
       if (!obstacle && text_of(each).starts_with(scheduled_name(section::job, "")))
         congested.push_back(each);
       if (!obstacle) continue;
@@ -309,6 +300,7 @@ class outbox_step {
   dispatcher dispatcher_;
   outbox& outbox_;
   std::vector<std::string> events_;
+  time_point slice_end_ = host_.node().ports.clock->now() + slice_time;
 };
 
 /// Returns true if `request` is of a kind that a watch repeats.
@@ -341,8 +333,6 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
     tasks[index].run = [host, &owner, index](record_view& view) {
       const auto work = entity_host::task_work(owner, index, view.partition().index);
       if (host->verdict(owner, work) != crash_verdict::run) return false;
-      if (host->background().is_exhausted()) return true;  // As if work remained: tries again soon.
-      const background_slice slice{host->background()};
       const work_scope scope{host->crashes(), work, owner.definition.periodic_tasks()[index].label};
       return owner.definition.periodic_tasks()[index].run(view);
     };

@@ -27,8 +27,8 @@ struct forwarding_handler {
 };
 
 /// Returns the definition of `owner` for the replicas and the gateway of one node. The copy has the
-/// built-in requests if the service has entities. The copy's periodic tasks share the node's
-/// background_budget, and do not run after they have crashed two nodes.
+/// built-in requests if the service has entities. The copy's periodic tasks do not run after they
+/// have crashed two nodes.
 service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner);
 
 /// Returns the work id of the pending effect `name` in `partition` of `owner`.

@@ -35,8 +35,7 @@ entity_host::entity_host(settings from)
       request_bytes_(from.request_bytes),
       crashes_(std::move(from.crashes)),
       heartbeat_(std::move(from.heartbeat)),
-      node_(from.node),
-      background_(from.node->ports.clock) {
+      node_(from.node) {
   for (auto& each : from.services) {
     const auto& added = services_.emplace_back(std::move(each.definition), each.partitions,
                                                each.is_multi_writer, each.acknowledge);

@@ -5,7 +5,6 @@
 
 #include <understudy/service.hpp>
 
-#include "runtime/entity/background_budget.hpp"
 #include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/work_index.hpp"
 #include "runtime/metrics.hpp"
@@ -133,7 +132,6 @@ class entity_host {
   /// Returns the size at which a batch of messages, or of their changes, is full.
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
-  background_budget& background() const { return background_; }
   handler_reports& reports() const { return reports_; }
   /// Returns the time until which the relays of a stopping node wait for their running effects. The
   /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
@@ -164,7 +162,6 @@ class entity_host {
   std::shared_ptr<crash_ledger> crashes_;
   std::shared_ptr<busy_heartbeat> heartbeat_;
   const node_context* node_;
-  mutable background_budget background_;
   mutable handler_reports reports_;
   mutable std::atomic<time_point> effects_deadline_{};
 };

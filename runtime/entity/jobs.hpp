@@ -3,7 +3,7 @@
 ///
 /// A job is a hidden record with a due time, which the relay fires like a timer. Each firing does a
 /// bounded step, and stores the job's cursor in the same log entry as the step's messages. A job
-/// therefore shares the node's background_budget, and continues exactly once after a failover.
+/// therefore takes turns with clients' requests, and continues exactly once after a failover.
 ///
 /// | name               | job                                                     |
 /// |--------------------|---------------------------------------------------------|

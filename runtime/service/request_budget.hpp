@@ -12,6 +12,7 @@
 /// same exception. A handler that catches the exception therefore makes no progress, and run()
 /// still fails.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -22,6 +23,9 @@ class MessageBuilder;
 }
 
 namespace understudy {
+
+/// The handler time after which a slice ends. A handler that has started is never interrupted.
+inline constexpr std::chrono::milliseconds slice_time{5};
 
 /// The limits of one run of a handler.
 struct request_limits {

@@ -56,6 +56,7 @@ class fair_queue {
   const request_run& front() const {
     return root_.children.front().children.front().children.front().runs.front();
   }
+  std::uint64_t front_user() const { return root_.children.front().id; }
   /// Removes the first request of front(). At the end of a run, the next lane has its turn.
   void pop() { root_.pop(); }
   /// Ends the turns of the user, the flow and the lane that were served last. Call just before the

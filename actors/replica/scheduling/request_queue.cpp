@@ -8,8 +8,7 @@
 
 namespace understudy {
 
-void request_queue::submit(node_actor& self, const frame& batch, const sender& client,
-                           slice_function execute) {
+request_scheduler& request_queue::attach(node_actor& self) {
   if (!scheduler_) {
     auto& shared = self.node().scheduler;
     if (!shared) shared = std::make_shared<request_scheduler>(self.node());
@@ -19,7 +18,16 @@ void request_queue::submit(node_actor& self, const frame& batch, const sender& c
     });
   }
   actor_ = &self;
-  scheduler_->submit(*this, batch, client, std::move(execute));
+  return *scheduler_;
+}
+
+void request_queue::submit(node_actor& self, const frame& batch, const sender& client,
+                           slice_function execute) {
+  attach(self).submit(*this, batch, client, std::move(execute));
+}
+
+void request_queue::submit(node_actor& self, std::function<void()> work) {
+  attach(self).submit(*this, std::move(work));
 }
 
 void request_queue::flush() {

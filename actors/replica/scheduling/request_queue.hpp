@@ -28,6 +28,9 @@ class request_queue {
   /// which must own this queue. The first slice runs immediately unless the node is busy. Throws
   /// kj::Exception if the batch is malformed.
   void submit(node_actor& self, const frame& batch, const sender& client, slice_function execute);
+  /// Calls `work` in the context of `self` as background work: immediately, unless the node is
+  /// busy.
+  void submit(node_actor& self, std::function<void()> work);
   /// Passes all waiting requests to their functions now, in one slice per batch. Call when the
   /// actor has stopped serving and rejects requests.
   void flush();
@@ -35,6 +38,8 @@ class request_queue {
   void clear();
 
  private:
+  request_scheduler& attach(node_actor& self);
+
   node_actor* actor_ = nullptr;  ///< Null while the scheduler knows nothing of this queue.
   std::shared_ptr<request_scheduler> scheduler_;
   /// Tells the exit hook of the actor whether this queue still exists.

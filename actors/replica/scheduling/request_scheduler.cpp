@@ -10,6 +10,8 @@
 #include <iterator>
 #include <utility>
 
+#include "messages/entity.capnp.h"
+
 namespace understudy {
 
 namespace {
@@ -28,6 +30,8 @@ constexpr duration crossing_retry_window = 100ms;
 constexpr duration wait_after_disconnect = 200ms;
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
+/// Differs from the id of every real user, which has 32 bits.
+constexpr std::uint64_t background_user = UINT64_MAX;
 
 const rejection wait_too_long{
     message::Reason::OVERLOADED,
@@ -154,11 +158,7 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
   batch.arrived_at = now;
   batch.deadline = deadline_of(node, batch, header, now);
   unsigned position = 0;
-  if (waiting_.empty()) {
-    const auto pause = std::min(now - std::exchange(debt_at_, now), slice_pause_max);
-    debt_ = std::max(debt_ - pause * handler_time_per_pause, duration{0});
-  }
-  if (waiting_.empty() && debt_ < slice_time && now < batch.deadline) {
+  if (may_run_at_once(now) && now < batch.deadline) {
     first_slice slice{header, client, *node.ports.clock, now + slice_time - debt_};
     batch.execute(slice);
     charge(node, now);
@@ -173,6 +173,29 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
   batches_.insert_or_assign(key_at(requests.size() - 1), shared);
   enqueue(shared, header, position, node.ports.clock->now());
   schedule_turn();
+}
+
+void request_scheduler::submit(request_queue& owner, std::function<void()> work) {
+  const auto now = owner.actor_->now();
+  if (may_run_at_once(now) || mutant(bug::periodic_task_not_queued)) {
+    const auto& node = owner.actor_->node();
+    work();
+    return charge(node, now);
+  }
+  const auto queued = std::make_shared<scheduled_batch>();
+  queued->owner = &owner;
+  queued->deadline = time_point::max();
+  queued->work = std::move(work);
+  waiting_.push({background_user}, {queued, 0, 1}, now);
+  schedule_turn();
+}
+
+/// Credits the time without handlers, and returns true if the current slice has time left.
+bool request_scheduler::may_run_at_once(time_point now) {
+  if (!waiting_.empty()) return false;
+  const auto pause = std::min(now - std::exchange(debt_at_, now), slice_pause_max);
+  debt_ = std::max(debt_ - pause * handler_time_per_pause, duration{0});
+  return debt_ < slice_time;
 }
 
 /// `first` names the first request of a batch. A retry has a subset of the original's requests.
@@ -219,7 +242,8 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
     request_run run{batch, position, position + 1, first.getCaller()};
     while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
     position = run.end;
-    const lane_id lane{first.getUser(), first.getFlow(),
+    const bool is_background = first.getType() == capnp::typeId<message::OutboxRequest>();
+    const lane_id lane{is_background ? background_user : first.getUser(), first.getFlow(),
                        batch->client.node.value ^ batch->client.actor.value ^ first.getLane()};
     const auto [wait, backlog_age] = waiting_.estimate(lane, now);
     const bool is_standing = run.caller != 0 && backlog_age > standing_wait_max;
@@ -257,9 +281,11 @@ void request_scheduler::schedule_turn() {
 void request_scheduler::post_turn(request_queue& owner, duration pause) {
   turn_owner_ = &owner;
   // The actor's node keeps the scheduler alive. remove() invalidates the task of a dead owner.
-  owner.actor_->after(pause, [this, number = ++turn_number_, is_new_turn = pause > 0ns] {
+  owner.actor_->after(pause, [this, number = ++turn_number_, pause] {
     if (number != turn_number_) return;
-    if (is_new_turn) {
+    if (pause > 0ns) {
+      pause_ = pause;
+      has_served_clients_ = false;
       debt_ = {};
       waiting_.end_turn();
     }
@@ -273,6 +299,10 @@ void request_scheduler::run_turn(request_queue& owner) {
   while (debt_ < slice_time && !(refused_.empty() && waiting_.empty())) {
     auto& source = refused_.empty() ? waiting_ : refused_;
     if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
+    // A slow background handler would hold up the commits of the requests that have just run.
+    const bool is_background = source.front_user() == background_user;
+    if (is_background && has_served_clients_) return post_turn(owner, pause_);
+    has_served_clients_ |= !is_background && &source == &waiting_;
     run_slice(source, slice_time - debt_);
   }
   turn_owner_ = nullptr;
@@ -284,6 +314,11 @@ void request_scheduler::run_slice(fair_queue& source, duration length) {
   const auto batch = source.front().batch;
   const auto& node = batch->owner->actor_->node();
   const auto started_at = node.ports.clock->now();
+  if (batch->work) {
+    source.pop();
+    batch->work();
+    return charge(node, started_at);
+  }
   opened_frame opened{batch->encoded};
   queued_slice slice{opened.body<message::SubmitBatch>(), *batch, source, *node.ports.clock,
                      started_at + length};
@@ -388,7 +423,7 @@ void request_scheduler::flush(request_queue& owner) {
 void request_scheduler::remove(request_queue& owner) {
   for (const auto& run :
        extract_if([&](const request_run& each) { return each.batch->owner == &owner; }))
-    release(*run.batch, run.end - run.begin, {});
+    if (!run.batch->work) release(*run.batch, run.end - run.begin, {});
   // A slice that has thrown leaves requests that were taken but never released.
   std::erase_if(batches_, [&](const auto& each) {
     auto& batch = *each.second;

@@ -1,5 +1,5 @@
 #pragma once
-/// Shares a node's event loop among the client requests of all its replicas, and sheds the load
+/// Shares a node's event loop among the handlers of all its replicas, and sheds the load
 /// that the node cannot handle in time. Actors use the scheduler through a request_queue. Not
 /// thread-safe: all actors of a node run on one event loop.
 ///
@@ -7,6 +7,7 @@
 ///   nothing is queued. After 5 ms of handlers, the remaining requests wait in a fair_queue. The
 ///   loop then gets a pause of an eighth of the handlers' time for heartbeats, commits and replies.
 ///   One scheduler serves all partitions, because their slices would otherwise add up.
+/// - Background work. The relays' requests and the periodic tasks together count as one user.
 /// - Admission. A request is rejected on arrival if its estimated wait ends after its deadline. The
 ///   timeout of an outside client is unknown and may be much shorter. Its requests therefore follow
 ///   the rule of CoDel (Nichols and Jacobson, 2012) as adapted to servers (Maurer, "Fail at Scale",
@@ -47,18 +48,17 @@ struct scheduled_batch {
   std::size_t waiting_count = 0;
   /// While requests wait: the arrival or the last notice to the client. Then: the batch's end.
   time_point updated_at = {};
+  std::function<void()> work = {};  ///< If set, this object is a task without a frame.
 };
 
 class request_scheduler {
  public:
-  /// The handler time after which a slice ends. A handler that has started is never interrupted.
-  static constexpr duration slice_time = std::chrono::milliseconds{5};
-
   explicit request_scheduler(const node_context& node);
 
   /// See the functions of request_queue.
   void submit(request_queue& owner, const frame& encoded, const sender& client,
               slice_function execute);
+  void submit(request_queue& owner, std::function<void()> work);
   void flush(request_queue& owner);
   void remove(request_queue& owner);
   /// See cancel_waiting_requests().
@@ -75,6 +75,7 @@ class request_scheduler {
   using batch_key = std::pair<session_key, std::uint64_t>;
 
   // Arrival
+  bool may_run_at_once(time_point now);
   bool is_repeated(const request_queue& owner, const batch_key& first, time_point now) const;
   time_point deadline_of(const node_context& node, const scheduled_batch& batch,
                          message::SubmitBatch::Reader header, time_point now) const;
@@ -108,6 +109,8 @@ class request_scheduler {
   /// The handler time that no pause has made up for yet (a leaky bucket), as of `debt_at_`.
   duration debt_{0};
   time_point debt_at_;
+  duration pause_{0};                ///< The pause before the current turn.
+  bool has_served_clients_ = false;  ///< True once the current turn has run a client's request.
   /// Until this time, arriving batches may have waited in a socket while handlers held the loop.
   time_point congested_until_;
   time_point next_sweep_at_;

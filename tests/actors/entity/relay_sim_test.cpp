@@ -115,7 +115,6 @@ TEST(Relay, EmptiesARestoredChannelWhoseMessagesAreMissing) {
   EXPECT_EQ(courier_at(cluster, cluster.leader()).index.status().messages, 0u);
 }
 
-// The rejected handlers use up the node's budget, so rejections alternate with postponements.
 TEST(Relay, ReportsAReceiverWithoutMemoryOnce) {
   compute_for = us::simulate_work;
   courier_cluster cluster{{.nodes = 1, .partitions = 4}};

@@ -76,7 +76,8 @@ TEST_P(Backlog, OfMessagesIsWorkedOffBesideCalls) {
   const auto start = cluster.now();
   ASSERT_TRUE(emit_many(cluster.client_at("b"), "from", "hot", 400).wait().done());
   EXPECT_TRUE(liveness_checker{cluster}.answers_until([&] { return is_worked_off(cluster); }, 32s));
-  EXPECT_GT((cluster.now() - start) / 1ms, 19'500) << "16 s of work get four fifths of the time";
+  EXPECT_GT((cluster.now() - start) / 1ms, 17'500)
+      << "16 s of work get at most eight ninths of the time";
   EXPECT_EQ(cluster.leader(), leader);
   EXPECT_EQ(cluster.state<sink>("hot").getCount(), 400u);
   EXPECT_EQ(cluster.state<sink>("hot").getMisordered(), 0u);

@@ -1,6 +1,5 @@
 #include "actors/entity/relay.hpp"
 
-#include "actors/entity/delivery_linger.hpp"
 #include "actors/entity/effect_runner.hpp"
 #include "actors/entity/work_gauges.hpp"
 #include "runtime/cluster/node_status.hpp"
@@ -23,8 +22,6 @@ using namespace std::chrono_literals;
 /// How long a pass waits for each unfinished step of the previous pass, and for all of them.
 constexpr duration relay_pass_delay_per_step = 3ms;
 constexpr duration relay_pass_delay_max = 30ms;
-/// The time between two passes while messages linger.
-constexpr duration lingering_pass_interval = 15ms;
 /// The time for which delivered messages stay in the outbox, so that one log entry erases many.
 constexpr duration relay_acknowledge_delay = 200ms;
 constexpr duration relay_retry_delay = 100ms;
@@ -52,9 +49,6 @@ struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
   std::optional<message_position> delivered;
   bool is_acknowledging = false;
-  /// True from the start of a batch until the receiver has handled all of it. The rest of a batch
-  /// must not linger again, and the retries of a failing channel must not make others linger.
-  bool has_unfinished_batch = false;
   /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
   /// messages is not copied again for each slice.
   std::uint64_t fetch_count = messages_per_fetch_max;
@@ -114,7 +108,7 @@ class relay final : public node_actor {
              on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
                if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
              })}},
-        {[this](const wake_relay&) { on_new_work(); },
+        {[this](const wake_relay&) { wake_at(now()); },
          [this](const partition_leader& current) { on_leader_changed(current); },
          [this](const node_status_changed& change) {
            is_alive_[change.node] = change.state == node_state::alive;
@@ -139,16 +133,10 @@ class relay final : public node_actor {
     time <= now() ? defer(run) : after(time - now(), run);
   }
 
-  /// While messages linger, a pass after each commit would visit all channels and start nothing.
-  void on_new_work() {
-    wake_at(std::max(now(), std::min(linger_.due_at(1), last_pass_ + lingering_pass_interval)));
-  }
-
   /// Starts all work that is ready.
   void pass() {
     next_pass_.reset();
     last_pass_ = now();
-    linger_.start_pass(last_pass_, owner_.unawaited_sends);
     ++pass_count_;
     open_steps_ = 0;
     owner_.is_relay_waking = false;
@@ -361,12 +349,8 @@ class relay final : public node_actor {
       const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
                                          backlog.count <= messages_per_fetch_max;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
-      if (may_acknowledge_later &&
-          (progress.delivered == backlog.last || lingers(progress, backlog)))
-        continue;
+      if (may_acknowledge_later && progress.delivered == backlog.last) continue;
       if (!has_room_for_request() || !try_start(progress)) continue;
-      if (!std::exchange(progress.has_unfinished_batch, true) && may_acknowledge_later)
-        linger_.on_delivery();
       const auto messages =
           owner_.index.next_messages(partition, channel, progress.delivered, progress.fetch_count,
                                      node().entity_host->batch_bytes());
@@ -382,15 +366,6 @@ class relay final : public node_actor {
     if (client_.pending_count() < channel_requests_max) return true;
     wake_at(now() + relay_retry_delay);
     return false;
-  }
-
-  /// Returns true if the channel should collect more messages, and then arranges a later pass.
-  bool lingers(const channel_progress& progress, const channel_backlog& backlog) {
-    const auto due_at = linger_.due_at(
-        progress.delivered ? backlog.last.number - progress.delivered->number : backlog.count);
-    if (due_at <= last_pass_ || progress.has_unfinished_batch) return false;
-    wake_at(due_at);
-    return true;
   }
 
   /// Erases the delivered messages of all channels of `partition` in one later log entry.
@@ -422,7 +397,7 @@ class relay final : public node_actor {
           if (found == partitions_[partition].channels.end()) return;
           found->second.is_acknowledging = false;
           if (reply && found->second.delivered == delivered) found->second.delivered.reset();
-          if (found->second.delivered) on_new_work();
+          if (found->second.delivered) wake_at(now());
         });
   }
 
@@ -474,9 +449,8 @@ class relay final : public node_actor {
           if (reply == nullptr) return end(progress, relay_retry_delay);
           const auto through = (*reply)->getThrough();
           const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
-          progress.has_unfinished_batch = through.getNumber() != last_number;
           progress.fetch_count =
-              std::clamp(2 * (progress.has_unfinished_batch ? handled : progress.fetch_count),
+              std::clamp(2 * (through.getNumber() != last_number ? handled : progress.fetch_count),
                          messages_per_fetch_min, messages_per_fetch_max);
           if ((*reply)->getIsPostponed()) return end(progress, relay_retry_delay);
           if (through.getNumber() > 0) {
@@ -583,7 +557,6 @@ class relay final : public node_actor {
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
   work_gauges gauges_;
-  delivery_linger linger_;
   std::optional<time_point> next_pass_;
   time_point last_pass_;
   std::uint64_t pass_count_ = 0;

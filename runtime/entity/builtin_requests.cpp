@@ -74,7 +74,6 @@ class outbox_step {
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
     dispatcher_.finish();
-    if (outbox_.has_sent()) owner_.unawaited_sends = 0;
     report_events();
   }
 
@@ -350,8 +349,6 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
         handlers.invoke(request, reply);
         for (const auto& each : handlers.events())
           host->node().ports.log->write(severity::event, each);
-        if (handlers.hidden_records().has_sent())
-          owner.unawaited_sends = request.getAcceptsLateReply() ? 0 : owner.unawaited_sends + 1;
       },
       [](auto request) { return key_set{.keys = {std::string{text_of(request.getKey())}}}; }));
   requests.push_back(builtin_request<OutboxRequest>(

@@ -43,10 +43,6 @@ struct hosted_service {
   mutable work_index index;
   /// True while a wake-up is on its way to the service's relay.
   mutable std::atomic<bool> is_relay_waking{false};
-  /// How many requests in a row on this node have sent messages for which no client waits. Only a
-  /// call that replies at once counts. Any other sender may be part of a flow, and resets the
-  /// count.
-  mutable std::atomic<std::uint64_t> unawaited_sends{0};
   /// True while any entity of the service has a watcher on this node.
   mutable std::atomic<bool> is_watched{false};
 

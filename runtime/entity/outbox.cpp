@@ -148,7 +148,6 @@ void outbox::send(std::string_view to_service, std::uint32_t to, const message_f
   auto bytes = next_message(section::tail, channel, fill);
   const auto number = stored_message(bytes)->getNumber();
   put(section::message, message_name(channel, number), std::move(bytes));
-  has_sent_ = true;
 }
 
 bool outbox::can_answer(message::StoredMessage::Reader pending) const {

@@ -53,8 +53,6 @@ class outbox {
   std::vector<std::string> names(section part, const key_range& range, std::size_t count_max) const;
   /// Returns the total size of the records that this object has written.
   std::size_t written_bytes() const { return written_bytes_; }
-  /// Returns true once this object has added a message to a channel.
-  bool has_sent() const { return has_sent_; }
 
   /// Returns a number that is higher than all earlier results in this partition. The numbers follow
   /// the clock, so a partition that was restored from a backup does not repeat them. Needs
@@ -98,7 +96,6 @@ class outbox {
   record_view& records_;
   std::uint32_t partition_;
   std::size_t written_bytes_ = 0;
-  bool has_sent_ = false;
   std::uint64_t unsaved_serial_ = 0;
 };
 

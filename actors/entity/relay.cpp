@@ -54,6 +54,310 @@ struct channel_progress : relay_step {
   std::uint64_t fetch_count = messages_per_fetch_max;
 };
 
+/// Decides when the relay looks for work. Such a pass starts all steps that are ready.
+class relay_pacer {
+ public:
+  relay_pacer(node_actor& actor, std::function<void(std::uint64_t number)> pass)
+      : actor_(actor), pass_(std::move(pass)) {}
+
+  /// Schedules a pass at `time`, or after the steps of the previous pass (Nagle's algorithm). An
+  /// idle relay thus starts at once. Under load, messages collect and share log entries. The wait
+  /// shrinks as the steps end, so that one slow receiver does not set the pace of all channels.
+  void wake_at(time_point time) {
+    time = std::max(
+        time, last_pass_ + std::min(open_steps_ * relay_pass_delay_per_step, relay_pass_delay_max));
+    if (next_pass_ && *next_pass_ <= time) return;
+    next_pass_ = time;
+    const auto run = [this, time] {
+      if (next_pass_ != time) return;
+      next_pass_.reset();
+      last_pass_ = actor_.now();
+      open_steps_ = 0;
+      pass_(++pass_count_);
+    };
+    time <= actor_.now() ? actor_.defer(run) : actor_.after(time - actor_.now(), run);
+  }
+
+  /// Returns true if `step` may start now, and marks the step as running. Otherwise arranges a pass
+  /// for the time at which the step may start.
+  bool try_start(relay_step& step) {
+    if (step.is_running) return false;
+    if (actor_.now() < step.not_before) {
+      wake_at(step.not_before);
+      return false;
+    }
+    step.pass = pass_count_;
+    ++open_steps_;
+    return step.is_running = true;
+  }
+
+  void end(relay_step& step, duration retry_delay) {
+    step.is_running = false;
+    step.not_before = actor_.now() + retry_delay;
+    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
+    wake_at(was_last ? actor_.now() : step.not_before);
+  }
+
+ private:
+  node_actor& actor_;
+  std::function<void(std::uint64_t)> pass_;
+  std::optional<time_point> next_pass_;
+  time_point last_pass_;
+  std::uint64_t pass_count_ = 0;
+  int open_steps_ = 0;  ///< The running steps that the last pass has started.
+};
+
+/// What the drivers of one partition share.
+struct driver_context {
+  node_actor& actor_;
+  const hosted_service& owner_;
+  outbox_client& client_;
+  relay_pacer& pacer_;
+  std::uint32_t partition_;
+
+  std::string group() const { return group_name(owner_.name(), {partition_, owner_.partitions}); }
+  /// Counts one second, and returns true if `step` has been due for too long without progress.
+  bool is_stuck(relay_step& step, bool is_due) const {
+    step.stuck_for = is_due ? step.stuck_for + 1s : 0s;
+    return step.stuck_for >= actor_.node().timing.stall_timeout;
+  }
+};
+
+/// Delivers and erases the messages of one partition.
+class channel_driver : driver_context {
+ public:
+  explicit channel_driver(const driver_context& context) : driver_context(context) {}
+
+  void start() {
+    std::vector<std::pair<std::string, channel_backlog>> backlogs;
+    owner_.index.with(partition_, [&](const partition_work& work) {
+      backlogs.assign(work.channels.begin(), work.channels.end());
+    });
+    const auto limit =
+        std::min<std::uint64_t>(detail::service_access::outbox_bytes_max(owner_.definition),
+                                actor_.node().entity_host->batch_bytes());
+    for (const auto& [channel, backlog] : backlogs) {
+      auto& progress = channels_[channel];
+      // Delivered messages still count towards the outbox's limit, and still hold up fan-outs. A
+      // large backlog is therefore erased at once, in steps that fit into a full disk's reserve.
+      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
+                                         backlog.count <= messages_per_fetch_max;
+      if (may_acknowledge_later && progress.delivered) schedule_acknowledgement();
+      if (may_acknowledge_later && progress.delivered == backlog.last) continue;
+      if (!has_room_for_request() || !pacer_.try_start(progress)) continue;
+      const auto messages =
+          owner_.index.next_messages(partition_, channel, progress.delivered, progress.fetch_count,
+                                     actor_.node().entity_host->batch_bytes());
+      if (may_acknowledge_later && !messages.empty())
+        deliver(channel, messages);
+      else
+        fetch_messages(channel);
+    }
+  }
+
+  /// Forgets the empty channels, and reports the stuck ones. Call once per second.
+  void tick(bool is_driving) {
+    owner_.index.with(partition_, [&](const partition_work& work) {
+      std::erase_if(channels_, [&](const auto& each) {
+        return !each.second.is_running && !work.channels.contains(each.first);
+      });
+    });
+    for (auto& [channel, step] : channels_)
+      if (is_stuck(step, is_driving))
+        client_.report_stuck("the messages from " + group() + " to " +
+                             channel_name::parse(channel).group() + " make no progress");
+  }
+
+ private:
+  /// Returns true if a channel may submit a request now. Otherwise arranges a later pass.
+  bool has_room_for_request() {
+    if (client_.pending_count() < channel_requests_max) return true;
+    pacer_.wake_at(actor_.now() + relay_retry_delay);
+    return false;
+  }
+
+  /// Erases the delivered messages of all channels of the partition in one later log entry.
+  void schedule_acknowledgement() {
+    if (std::exchange(is_acknowledgement_scheduled_, true)) return;
+    actor_.after(relay_acknowledge_delay, [this] {
+      is_acknowledgement_scheduled_ = false;
+      for (const auto& [channel, progress] : channels_)
+        if (progress.delivered && !progress.is_acknowledging && has_room_for_request())
+          acknowledge(channel);
+    });
+  }
+
+  void acknowledge(const std::string& channel) {
+    auto& progress = channels_.at(channel);
+    progress.is_acknowledging = true;
+    const auto delivered = progress.delivered;
+    client_.submit(
+        partition_,
+        [&](auto request) {
+          auto erased = request.initAcknowledge();
+          erased.setChannel(channel);
+          if (!delivered) return;
+          erased.getThrough().setCreatedMillis(delivered->created_ms);
+          erased.getThrough().setNumber(delivered->number);
+        },
+        [this, channel, delivered](const outbox_reply* reply) {
+          const auto found = channels_.find(channel);
+          if (found == channels_.end()) return;
+          found->second.is_acknowledging = false;
+          if (reply && found->second.delivered == delivered) found->second.delivered.reset();
+          if (found->second.delivered) pacer_.wake_at(actor_.now());
+        });
+  }
+
+  /// Erases the delivered messages and fetches the next ones. Both requests share a batch, so their
+  /// outcomes arrive in order. Even without a delivery, the first request moves the channel's head
+  /// past messages that are missing.
+  void fetch_messages(const std::string& channel) {
+    auto& progress = channels_.at(channel);
+    const auto delivered = progress.delivered;
+    acknowledge(channel);
+    client_.fetch(
+        partition_,
+        [&](auto request) {
+          request.setFetchMessages(channel);
+          request.setFetchCountMax(static_cast<std::uint16_t>(progress.fetch_count));
+        },
+        [this, channel, had_delivered = delivered.has_value()](const outbox_reply* reply) {
+          auto& fetching = channels_.at(channel);
+          // If erasing has failed, the fetched messages are old.
+          if (reply == nullptr || fetching.delivered)
+            return pacer_.end(fetching, relay_retry_delay);
+          std::vector<capnp::Data::Reader> messages;
+          for (const auto each : (*reply)->getRecords()) messages.push_back(each);
+          if (!messages.empty()) return deliver(channel, messages);
+          pacer_.end(fetching, had_delivered ? 0ms : relay_retry_delay);
+        });
+  }
+
+  void deliver(const std::string& channel, const std::vector<capnp::Data::Reader>& messages) {
+    const auto to = channel_name::parse(channel);
+    const auto first_number = stored_message(messages[0])->getNumber();
+    const stored_message last{messages.back()};
+    if (mutant(bug::message_erased_undelivered))
+      channels_.at(channel).delivered = {last->getCreatedMillis(), last->getNumber()};
+    submit_options options;
+    if (!mutant(bug::delivery_not_on_quorum)) options.acknowledge = acknowledgement::quorum;
+    client_.submit_to(
+        to.service, to.partition, options,
+        [&](auto request) {
+          auto delivery = request.initDeliver();
+          delivery.setSource(channel_name{owner_.name(), partition_, to.writer}.text());
+          delivery.setMessages(kj::arrayPtr(messages.data(), messages.size()));
+        },
+        [this, channel, first_number, last_number = last->getNumber()](const outbox_reply* reply) {
+          auto& progress = channels_.at(channel);
+          if (reply == nullptr) return pacer_.end(progress, relay_retry_delay);
+          const auto through = (*reply)->getThrough();
+          const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
+          progress.fetch_count =
+              std::clamp(2 * (through.getNumber() != last_number ? handled : progress.fetch_count),
+                         messages_per_fetch_min, messages_per_fetch_max);
+          if ((*reply)->getIsPostponed()) return pacer_.end(progress, relay_retry_delay);
+          if (through.getNumber() > 0) {
+            progress.delivered = {through.getCreatedMillis(), through.getNumber()};
+            progress.stuck_for = {};
+          }
+          pacer_.end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);
+        });
+  }
+
+  std::map<std::string, channel_progress> channels_;
+  bool is_acknowledgement_scheduled_ = false;
+};
+
+/// Fires the timers and jobs of one partition.
+class timer_driver : driver_context {
+ public:
+  explicit timer_driver(const driver_context& context) : driver_context(context) {}
+
+  /// Fires the timers that are due by this node's estimate of the partition's clock. The partition
+  /// checks each timer against its own clock, and its reply corrects the estimate.
+  void start() {
+    const auto local_ms = actor_.node().cluster_time_ms();
+    std::optional<std::vector<std::string>> names;
+    owner_.index.with(partition_, [&](partition_work& work) {
+      clock_lead_ms_ =
+          std::max(clock_lead_ms_, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
+      const auto next_ms = work.timers.next_wake_ms();
+      if (!next_ms) return;
+      const auto now_ms = local_ms + clock_lead_ms_;
+      if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
+        pacer_.wake_at(actor_.now() + std::chrono::milliseconds{*next_ms - now_ms});
+      if ((*next_ms > now_ms && !needs_clock_) || !pacer_.try_start(step_)) return;
+      names = work.timers.due(now_ms, timers_per_request_max);
+      if (!only_reclaims_) return;
+      const auto jobs =
+          work.timers.queue_heads(scheduled_name(section::job, "table/"), timers_per_request_max);
+      names->insert(names->begin(), jobs.begin(), jobs.end());
+    });
+    if (!names) return;
+    needs_clock_ = false;
+    client_.submit(
+        partition_,
+        [&](auto request) {
+          request.setOnlyReclaims(only_reclaims_);
+          auto listed = request.initFireTimers(static_cast<unsigned>(names->size()));
+          for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of((*names)[i]));
+        },
+        [this, local_ms](const outbox_reply* reply) {
+          needs_clock_ |= reply == nullptr;
+          const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
+          only_reclaims_ = only_reclaims_ ? has_fired : reply == nullptr;
+          if (reply == nullptr) return pacer_.end(step_, relay_retry_delay);
+          if (has_fired) step_.stuck_for = {};
+          // Without progress, the local index lags behind the replica that has executed the
+          // request.
+          pacer_.end(step_, has_fired ? 0ms : relay_retry_delay / 10);
+          on_timers_fired(**reply, local_ms);
+        });
+  }
+
+  /// Makes the next pass ask the partition for its time.
+  void refresh_clock() { needs_clock_ = true; }
+
+  /// Reports timers that are stuck. Call once per second.
+  void tick(bool is_driving) {
+    needs_clock_ |= std::abs(clock_lead_ms_) > relay_clock_tolerance_ms;
+    const auto next_ms =
+        owner_.index.with(partition_, [](auto& work) { return work.timers.next_wake_ms(); });
+    const auto now_ms = actor_.node().cluster_time_ms() + clock_lead_ms_;
+    if (is_stuck(step_, is_driving && next_ms && *next_ms <= now_ms))
+      client_.report_stuck("the timers of " + group() + " make no progress");
+  }
+
+ private:
+  /// `sent_ms` is the node's time at which the request was sent.
+  void on_timers_fired(message::OutboxReply::Reader reply, std::int64_t sent_ms) {
+    // The partition read its clock between the request and the reply.
+    auto& lead_ms = clock_lead_ms_;
+    lead_ms = std::min(std::max(lead_ms, reply.getNowMillis() - actor_.node().cluster_time_ms()),
+                       reply.getNowMillis() - sent_ms);
+    // A large backlog that waits for another version must not crowd out the timers that can fire.
+    const auto delay =
+        relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
+    owner_.index.with(partition_, [&](partition_work& work) {
+      for (const auto waiting : reply.getRecords())
+        work.timers.postpone(text_of(waiting),
+                             reply.getNowMillis() + static_cast<std::int64_t>(delay / 1ms));
+      for (const auto job : reply.getCongestedJobs())
+        work.timers.postpone(text_of(job), reply.getNowMillis() + congested_job_delay_ms);
+    });
+  }
+
+  relay_step step_;
+  /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
+  std::int64_t clock_lead_ms_ = 0;
+  bool needs_clock_ = false;  ///< True if `clock_lead_ms_` may be out of date.
+  /// True after a failure to fire timers. A timer that adds data fails its whole request on a full
+  /// node, so the sweeps, which would free space, then get a request of their own.
+  bool only_reclaims_ = false;
+};
+
 /// What the relay knows about one multi-writer replica.
 struct replica_readiness {
   bool is_serving = true;
@@ -63,29 +367,24 @@ struct replica_readiness {
 };
 
 struct partition_progress {
+  channel_driver channels;
+  timer_driver timers;
   bool is_leader = false;
   /// Since when this relay has driven the partition's work, or nullopt if the relay does not.
-  std::optional<time_point> driver_since;
+  std::optional<time_point> driver_since = {};
   std::uint64_t generation = 0;  ///< The latest reset of the local replica that the relay has seen.
-  /// How far the partition's clock, by which timers are due, is ahead of this node's estimate.
-  std::int64_t clock_lead_ms = 0;
-  bool needs_clock = false;  ///< True if `clock_lead_ms` may be out of date.
-  bool is_acknowledgement_scheduled = false;
-  /// True after a failure to fire timers. A timer that adds data fails its whole request on a full
-  /// node, so the sweeps, which would free space, then get a request of their own.
-  bool only_reclaims = false;
-  std::map<node_id, replica_readiness> replicas;
-  relay_step scan;
-  relay_step timers;
-  std::map<std::string, channel_progress> channels;
+  std::map<node_id, replica_readiness> replicas = {};
+  relay_step scan = {};
 };
 
 class relay final : public node_actor {
  public:
   relay(caf::actor_config& config, node_ptr context, const std::string& service)
-      : node_actor(config, std::move(context)),
-        owner_(*node().entity_host->find_service(service)),
-        partitions_(owner_.partitions) {
+      : node_actor(config, std::move(context)), owner_(*node().entity_host->find_service(service)) {
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
+      const driver_context shared{*this, owner_, client_, pacer_, i};
+      partitions_.push_back({channel_driver{shared}, timer_driver{shared}});
+    }
     node().entity_host->effects_deadline() = time_point{};  // An earlier relay may have stopped.
     set_stop_handler([this] { finish_effects(); });
   }
@@ -108,71 +407,33 @@ class relay final : public node_actor {
              on<message::RunningEffects>([this](auto report, const understudy::sender& from) {
                if (node().has_node(from.node)) effects_.on_running_elsewhere(report);
              })}},
-        {[this](const wake_relay&) { wake_at(now()); },
+        {[this](const wake_relay&) { pacer_.wake_at(now()); },
          [this](const partition_leader& current) { on_leader_changed(current); },
          [this](const node_status_changed& change) {
            is_alive_[change.node] = change.state == node_state::alive;
-           wake_at(now());
+           pacer_.wake_at(now());
          }});
   }
 
  private:
   // -- Scheduling
 
-  /// Schedules a pass at `time`, or after the steps of the previous pass (Nagle's algorithm). An
-  /// idle relay thus starts at once. Under load, messages collect and share log entries. The wait
-  /// shrinks as the steps end, so that one slow receiver does not set the pace of all channels.
-  void wake_at(time_point time) {
-    time = std::max(
-        time, last_pass_ + std::min(open_steps_ * relay_pass_delay_per_step, relay_pass_delay_max));
-    if (next_pass_ && *next_pass_ <= time) return;
-    next_pass_ = time;
-    const auto run = [this, time] {
-      if (next_pass_ == time) pass();
-    };
-    time <= now() ? defer(run) : after(time - now(), run);
-  }
-
   /// Starts all work that is ready.
-  void pass() {
-    next_pass_.reset();
-    last_pass_ = now();
-    ++pass_count_;
-    open_steps_ = 0;
+  void pass(std::uint64_t number) {
     owner_.is_relay_waking = false;
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       // Rotates, so that the partitions share the slots for effects.
-      const auto partition = static_cast<std::uint32_t>((pass_count_ + i) % owner_.partitions);
+      const auto partition = static_cast<std::uint32_t>((number + i) % owner_.partitions);
       rebuild_index(partition);
       if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
           !update_driver(partition))
         continue;
-      start_channels(partition);
-      fire_timers(partition);
+      partitions_[partition].channels.start();
+      partitions_[partition].timers.start();
       start_effects(partition);
     }
-  }
-
-  /// Returns true if `step` may start now, and marks the step as running. Otherwise arranges a pass
-  /// for the time at which the step may start.
-  bool try_start(relay_step& step) {
-    if (step.is_running) return false;
-    if (now() < step.not_before) {
-      wake_at(step.not_before);
-      return false;
-    }
-    step.pass = pass_count_;
-    ++open_steps_;
-    return step.is_running = true;
-  }
-
-  void end(relay_step& step, duration retry_delay) {
-    step.is_running = false;
-    step.not_before = now() + retry_delay;
-    const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
-    wake_at(was_last ? now() : step.not_before);
   }
 
   /// Runs once per second.
@@ -185,42 +446,22 @@ class relay final : public node_actor {
         relay_clock_tolerance_ms;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       auto& progress = partitions_[i];
-      progress.needs_clock |=
-          has_stepped || std::abs(progress.clock_lead_ms) > relay_clock_tolerance_ms;
       const bool is_driving = update_driver(i);
-      const bool has_due_timer = owner_.index.with(i, [&](const partition_work& work) {
+      owner_.index.with(i, [&](const partition_work& work) {
         const auto has_declined = [](const auto& each) { return !each.second.is_serving; };
         if (work.has_pending_work() || std::ranges::any_of(progress.replicas, has_declined))
           query_replicas(i);
-        std::erase_if(progress.channels, [&](const auto& each) {
-          return !each.second.is_running && !work.channels.contains(each.first);
-        });
-        return work.timers.next_wake_ms().value_or(INT64_MAX) <=
-               node().cluster_time_ms() + progress.clock_lead_ms;
       });
-      report_stuck_work(i, is_driving, has_due_timer);
+      if (has_stepped) progress.timers.refresh_clock();
+      progress.channels.tick(is_driving);
+      progress.timers.tick(is_driving);
       if (is_driving) report_full_outboxes(i);
     }
     client_.expire_blocked();
     effects_.tick();
     gauges_.update(node(), owner_);
-    wake_at(now());
+    pacer_.wake_at(now());
     after(1s, [this] { tick(); });
-  }
-
-  /// Names the channels and timers that make no progress, whatever the cause.
-  void report_stuck_work(std::uint32_t partition, bool is_driving, bool has_due_timer) {
-    const auto is_stuck = [&](relay_step& step, bool is_due) {
-      step.stuck_for = is_driving && is_due ? step.stuck_for + 1s : 0s;
-      return step.stuck_for >= node().timing.stall_timeout;
-    };
-    const auto from = [&] { return group_name(owner_.name(), {partition, owner_.partitions}); };
-    for (auto& [channel, step] : partitions_[partition].channels)
-      if (is_stuck(step, true))
-        client_.report_stuck("the messages from " + from() + " to " +
-                             channel_name::parse(channel).group() + " make no progress");
-    if (is_stuck(partitions_[partition].timers, has_due_timer))
-      client_.report_stuck("the timers of " + from() + " make no progress");
   }
 
   /// Names the receivers for which calls are rejected. A slow receiver makes progress, and so never
@@ -275,12 +516,12 @@ class relay final : public node_actor {
     auto& progress = partitions_[partition];
     const bool is_leader = current.leader == node().id;
     if (std::exchange(progress.is_leader, is_leader) == is_leader) return;
-    progress.needs_clock = true;
+    progress.timers.refresh_clock();
     owner_.index.with(partition, [&](partition_work& work) {
       work.keeps_messages = is_leader && !mutant(bug::uncommitted_message_relayed);
     });
     update_driver(partition);
-    wake_at(now());
+    pacer_.wake_at(now());
   }
 
   /// A replica that is catching up, or whose disk is full, does not learn of new work.
@@ -290,7 +531,7 @@ class relay final : public node_actor {
         reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
     partitions_[reported.getPartition()].replicas[from.node] = {has_role &&
                                                                 !reported.getDiskFull()};
-    wake_at(now());
+    pacer_.wake_at(now());
   }
 
   bool is_driver(std::uint32_t partition) {
@@ -321,209 +562,14 @@ class relay final : public node_actor {
       progress.driver_since.reset();  // The new index knows of no effects that run elsewhere.
       query_replicas(partition);
     }
-    if (!needs_scan || !try_start(progress.scan)) return;
+    if (!needs_scan || !pacer_.try_start(progress.scan)) return;
     client_.submit_to(
         owner_.name(), partition, {.reads = {read_policy::kind::local}, .read_only = true},
         [this](auto request) { request.setRebuildIndex(node().entity_host->incarnation()); },
         [this, partition](const outbox_reply* reply) {
-          end(partitions_[partition].scan, reply ? 0ms : relay_retry_delay);
+          pacer_.end(partitions_[partition].scan, reply ? 0ms : relay_retry_delay);
           if (reply) rebuild_index(partition);
         });
-  }
-
-  // -- Messages
-
-  void start_channels(std::uint32_t partition) {
-    auto& channels = partitions_[partition].channels;
-    std::vector<std::pair<std::string, channel_backlog>> backlogs;
-    owner_.index.with(partition, [&](const partition_work& work) {
-      backlogs.assign(work.channels.begin(), work.channels.end());
-    });
-    const auto limit =
-        std::min<std::uint64_t>(detail::service_access::outbox_bytes_max(owner_.definition),
-                                node().entity_host->batch_bytes());
-    for (const auto& [channel, backlog] : backlogs) {
-      auto& progress = channels[channel];
-      // Delivered messages still count towards the outbox's limit, and still hold up fan-outs. A
-      // large backlog is therefore erased at once, in steps that fit into a full disk's reserve.
-      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
-                                         backlog.count <= messages_per_fetch_max;
-      if (may_acknowledge_later && progress.delivered) schedule_acknowledgement(partition);
-      if (may_acknowledge_later && progress.delivered == backlog.last) continue;
-      if (!has_room_for_request() || !try_start(progress)) continue;
-      const auto messages =
-          owner_.index.next_messages(partition, channel, progress.delivered, progress.fetch_count,
-                                     node().entity_host->batch_bytes());
-      if (may_acknowledge_later && !messages.empty())
-        deliver(partition, channel, messages);
-      else
-        fetch_messages(partition, channel);
-    }
-  }
-
-  /// Returns true if a channel may submit a request now. Otherwise arranges a later pass.
-  bool has_room_for_request() {
-    if (client_.pending_count() < channel_requests_max) return true;
-    wake_at(now() + relay_retry_delay);
-    return false;
-  }
-
-  /// Erases the delivered messages of all channels of `partition` in one later log entry.
-  void schedule_acknowledgement(std::uint32_t partition) {
-    if (std::exchange(partitions_[partition].is_acknowledgement_scheduled, true)) return;
-    after(relay_acknowledge_delay, [this, partition] {
-      partitions_[partition].is_acknowledgement_scheduled = false;
-      for (const auto& [channel, progress] : partitions_[partition].channels)
-        if (progress.delivered && !progress.is_acknowledging && has_room_for_request())
-          acknowledge(partition, channel);
-    });
-  }
-
-  void acknowledge(std::uint32_t partition, const std::string& channel) {
-    auto& progress = partitions_[partition].channels.at(channel);
-    progress.is_acknowledging = true;
-    const auto delivered = progress.delivered;
-    client_.submit(
-        partition,
-        [&](auto request) {
-          auto erased = request.initAcknowledge();
-          erased.setChannel(channel);
-          if (!delivered) return;
-          erased.getThrough().setCreatedMillis(delivered->created_ms);
-          erased.getThrough().setNumber(delivered->number);
-        },
-        [this, partition, channel, delivered](const outbox_reply* reply) {
-          const auto found = partitions_[partition].channels.find(channel);
-          if (found == partitions_[partition].channels.end()) return;
-          found->second.is_acknowledging = false;
-          if (reply && found->second.delivered == delivered) found->second.delivered.reset();
-          if (found->second.delivered) wake_at(now());
-        });
-  }
-
-  /// Erases the delivered messages and fetches the next ones. Both requests share a batch, so their
-  /// outcomes arrive in order. Even without a delivery, the first request moves the channel's head
-  /// past messages that are missing.
-  void fetch_messages(std::uint32_t partition, const std::string& channel) {
-    auto& progress = partitions_[partition].channels.at(channel);
-    const auto delivered = progress.delivered;
-    acknowledge(partition, channel);
-    client_.fetch(
-        partition,
-        [&](auto request) {
-          request.setFetchMessages(channel);
-          request.setFetchCountMax(static_cast<std::uint16_t>(progress.fetch_count));
-        },
-        [this, partition, channel,
-         had_delivered = delivered.has_value()](const outbox_reply* reply) {
-          auto& fetching = partitions_[partition].channels.at(channel);
-          // If erasing has failed, the fetched messages are old.
-          if (reply == nullptr || fetching.delivered) return end(fetching, relay_retry_delay);
-          std::vector<capnp::Data::Reader> messages;
-          for (const auto each : (*reply)->getRecords()) messages.push_back(each);
-          if (!messages.empty()) return deliver(partition, channel, messages);
-          end(fetching, had_delivered ? 0ms : relay_retry_delay);
-        });
-  }
-
-  void deliver(std::uint32_t partition, const std::string& channel,
-               const std::vector<capnp::Data::Reader>& messages) {
-    const auto to = channel_name::parse(channel);
-    const auto first_number = stored_message(messages[0])->getNumber();
-    const stored_message last{messages.back()};
-    if (mutant(bug::message_erased_undelivered))
-      partitions_[partition].channels.at(channel).delivered = {last->getCreatedMillis(),
-                                                               last->getNumber()};
-    submit_options options;
-    if (!mutant(bug::delivery_not_on_quorum)) options.acknowledge = acknowledgement::quorum;
-    client_.submit_to(
-        to.service, to.partition, options,
-        [&](auto request) {
-          auto delivery = request.initDeliver();
-          delivery.setSource(channel_name{owner_.name(), partition, to.writer}.text());
-          delivery.setMessages(kj::arrayPtr(messages.data(), messages.size()));
-        },
-        [this, partition, channel, first_number,
-         last_number = last->getNumber()](const outbox_reply* reply) {
-          auto& progress = partitions_[partition].channels.at(channel);
-          if (reply == nullptr) return end(progress, relay_retry_delay);
-          const auto through = (*reply)->getThrough();
-          const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
-          progress.fetch_count =
-              std::clamp(2 * (through.getNumber() != last_number ? handled : progress.fetch_count),
-                         messages_per_fetch_min, messages_per_fetch_max);
-          if ((*reply)->getIsPostponed()) return end(progress, relay_retry_delay);
-          if (through.getNumber() > 0) {
-            progress.delivered = {through.getCreatedMillis(), through.getNumber()};
-            progress.stuck_for = {};
-          }
-          end(progress, (*reply)->hasBlocked() ? relay_blocked_delay : 0ms);
-        });
-  }
-
-  // -- Timers
-
-  /// Fires the timers that are due by this node's estimate of the partition's clock. The partition
-  /// checks each timer against its own clock, and its reply corrects the estimate.
-  void fire_timers(std::uint32_t partition) {
-    auto& progress = partitions_[partition];
-    const auto local_ms = node().cluster_time_ms();
-    std::optional<std::vector<std::string>> names;
-    owner_.index.with(partition, [&](partition_work& work) {
-      progress.clock_lead_ms =
-          std::max(progress.clock_lead_ms, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
-      const auto next_ms = work.timers.next_wake_ms();
-      if (!next_ms) return;
-      const auto now_ms = local_ms + progress.clock_lead_ms;
-      if (*next_ms > now_ms && *next_ms <= now_ms + 1000)  // Later timers wait for tick().
-        wake_at(now() + std::chrono::milliseconds{*next_ms - now_ms});
-      if ((*next_ms > now_ms && !progress.needs_clock) || !try_start(progress.timers)) return;
-      names = work.timers.due(now_ms, timers_per_request_max);
-      if (!progress.only_reclaims) return;
-      const auto jobs =
-          work.timers.queue_heads(scheduled_name(section::job, "table/"), timers_per_request_max);
-      names->insert(names->begin(), jobs.begin(), jobs.end());
-    });
-    if (!names) return;
-    progress.needs_clock = false;
-    client_.submit(
-        partition,
-        [&](auto request) {
-          request.setOnlyReclaims(progress.only_reclaims);
-          auto listed = request.initFireTimers(static_cast<unsigned>(names->size()));
-          for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of((*names)[i]));
-        },
-        [this, partition, local_ms](const outbox_reply* reply) {
-          auto& fired = partitions_[partition];
-          fired.needs_clock |= reply == nullptr;
-          const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
-          fired.only_reclaims = fired.only_reclaims ? has_fired : reply == nullptr;
-          if (reply == nullptr) return end(fired.timers, relay_retry_delay);
-          if (has_fired) fired.timers.stuck_for = {};
-          // Without progress, the local index lags behind the replica that has executed the
-          // request.
-          end(fired.timers, has_fired ? 0ms : relay_retry_delay / 10);
-          on_timers_fired(partition, **reply, local_ms);
-        });
-  }
-
-  /// `sent_ms` is the node's time at which the request was sent.
-  void on_timers_fired(std::uint32_t partition, message::OutboxReply::Reader reply,
-                       std::int64_t sent_ms) {
-    // The partition read its clock between the request and the reply.
-    auto& lead_ms = partitions_[partition].clock_lead_ms;
-    lead_ms = std::min(std::max(lead_ms, reply.getNowMillis() - node().cluster_time_ms()),
-                       reply.getNowMillis() - sent_ms);
-    // A large backlog that waits for another version must not crowd out the timers that can fire.
-    const auto delay =
-        relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
-    owner_.index.with(partition, [&](partition_work& work) {
-      for (const auto waiting : reply.getRecords())
-        work.timers.postpone(text_of(waiting),
-                             reply.getNowMillis() + static_cast<std::int64_t>(delay / 1ms));
-      for (const auto job : reply.getCongestedJobs())
-        work.timers.postpone(text_of(job), reply.getNowMillis() + congested_job_delay_ms);
-    });
   }
 
   // -- Effects
@@ -534,7 +580,7 @@ class relay final : public node_actor {
     if (node().entity_host->effects_deadline().load() != time_point{}) return;  // The node stops.
     const auto start_at = *partitions_[partition].driver_since + node().timing.election_timeout_min;
     if (const auto next = now() < start_at ? start_at : effects_.start_due(partition))
-      wake_at(*next);
+      pacer_.wake_at(*next);
   }
 
   /// Starts a graceful shutdown, which pass() ends once the running effects are committed.
@@ -552,15 +598,12 @@ class relay final : public node_actor {
 
   const hosted_service& owner_;
   std::vector<partition_progress> partitions_;
+  relay_pacer pacer_{*this, [this](std::uint64_t number) { pass(number); }};
   outbox_client client_{*this, owner_};
-  effect_runner effects_{*this, owner_, client_, [this] { wake_at(now()); }};
+  effect_runner effects_{*this, owner_, client_, [this] { pacer_.wake_at(now()); }};
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
   work_gauges gauges_;
-  std::optional<time_point> next_pass_;
-  time_point last_pass_;
-  std::uint64_t pass_count_ = 0;
-  int open_steps_ = 0;               ///< The running steps that the last pass has started.
   std::int64_t wall_offset_ms_ = 0;  ///< The wall time minus the monotonic time, at the last tick.
 };
 

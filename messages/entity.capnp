@@ -50,7 +50,7 @@ struct StoredMessage {
   attemptsMax @22 :UInt32;   # For an effect: the limit of `attempts`, or 0.
   request @23 :OpenRequest;  # Set for an open request and a kept reply.
   job @24 :Job;              # Set for a job.
-  undoEffectId @25 :Text;    # For the answer of an effect with `isUndo`: the effect's id.
+  answeredEffectId @25 :Text;  # For the answer of an effect: the effect's id.
   position @26 :UInt32;      # Counts the sends of the step or its undo, from 1.
   ticket @27 :UInt64;        # Connects a send with its answer and its cancellation, or is 0.
   purpose @28 :Purpose;
@@ -236,6 +236,7 @@ struct OutboxRequest {
       hasCrashed @12 :Bool;  # True if the effect crashed two nodes.
       replyType @17 :UInt64;
       mayHaveActed @26 :Bool;  # With `failure`: true if this attempt may have acted nevertheless.
+      deliversAnswer @28 :Bool;  # Also handles the answer, if no other message precedes it.
     }
     barrier @13 :Void;       # Writes a log entry, so that the batch waits for the write quorum.
     listDeadLetters @14 :Text;  # Lists the dead letters with a higher id than this text.

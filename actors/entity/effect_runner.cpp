@@ -65,6 +65,8 @@ struct effect_runner::attempt {
   std::int64_t now_ms = 0;
   std::chrono::duration<double, std::milli> requested_delay = {};
   bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
+  /// True after a failed commit. The answer's handler may be the cause, as on a full node.
+  bool defers_answer = false;
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -275,6 +277,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
       [&](auto request) {
         auto result = request.initFinishEffect();
         result.setKey(data_of(id.second));
+        result.setDeliversAnswer(!std::exchange(ended->defers_answer, true));
         result.setMayHaveActed(ended->may_have_acted);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
         if (ended->result != attempt::result_kind::done)

@@ -57,9 +57,7 @@ class outbox_step {
         fire_timers(request.getFireTimers(), request.getOnlyReclaims());
         break;
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
-      case OutboxRequest::FINISH_EFFECT:
-        dispatcher_.finish_effect(request.getFinishEffect());
-        break;
+      case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
       case OutboxRequest::FAIL_EFFECT: dispatcher_.fail_effect(request.getFailEffect()); break;
       case OutboxRequest::BARRIER: write_barrier(); break;
       case OutboxRequest::LIST_DEAD_LETTERS:
@@ -131,25 +129,53 @@ class outbox_step {
            (host_.node().ports.clock->now() >= slice_end_ && !mutant(bug::backlog_not_sliced));
   }
 
+  void deliver(OutboxRequest::Deliver::Reader delivery) {
+    reply_.setIsPostponed(is_delivery_paused());
+    if (reply_.getIsPostponed() || !receive(delivery.getSource(), delivery.getMessages()))
+      view_.read_only();
+  }
+
+  /// An effect's answer goes to this partition. If it is next in its channel, this request also
+  /// delivers and erases it, which saves a commit.
+  void finish_effect(OutboxRequest::FinishEffect::Reader result) {
+    const auto channel = channel_name{owner_.name(), partition_, 0}.text();
+    const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
+    dispatcher_.finish_effect(result);
+    if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused() ||
+        stored_position(outbox_.get(section::inbox, channel))->getNumber() != last)
+      return;
+    const auto stored = outbox_.get(section::message, message_name(channel, last + 1));
+    if (!stored) return;
+    const std::string bytes{*stored};
+    if (receive(channel, std::array{data_of(bytes)}))
+      outbox_.acknowledge(channel, reply_.getThrough());
+  }
+
+  /// If the handler of an effect's answer crashes the node, the effect may run and answer again.
+  /// Both answers need the same work id, or the crashes would never end.
+  work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
+    if (sent.hasAnsweredEffectId())
+      return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
+                                  sent.getAnsweredEffectId().cStr(), sent.getTicket()));
+    return key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
+                                sent.getCreatedMillis(), sent.getNumber()));
+  }
+
   /// Handles the messages after the channel's inbox position in order, and advances the position in
   /// the same log entry. The position makes a repeated delivery harmless.
-  void deliver(OutboxRequest::Deliver::Reader delivery) {
-    if (is_delivery_paused()) {
-      reply_.setIsPostponed(true);
-      return view_.read_only();
-    }
-    const std::string source = delivery.getSource();
+  /// @returns false if the first message must wait.
+  template <class Messages>
+  bool receive(const std::string& source, const Messages& messages) {
     small_message_builder position;
     position.setRoot(*stored_position{outbox_.get(section::inbox, source)});
     auto inbox = position.getRoot<message::ChannelPosition>();
     auto through = reply_.initThrough();
-    for (const auto bytes : delivery.getMessages()) {
+    for (const auto bytes : messages) {
       const stored_message sent{bytes};
       if (is_after(*sent, inbox) || mutant(bug::message_handled_twice)) {
         if (must_yield()) break;
-        const auto work = key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
-                                               sent->getCreatedMillis(), sent->getNumber()));
-        if (const auto reason = dispatcher_.receive(work, *sent); !reason.empty()) {
+        if (const auto reason = dispatcher_.receive(work_of(source, *sent), *sent);
+            !reason.empty()) {
           reply_.setBlocked(reason);
           if (mutant(bug::blocked_message_skipped)) continue;
           break;
@@ -169,8 +195,9 @@ class outbox_step {
       through.setCreatedMillis(sent->getCreatedMillis());
     }
     // Write even after duplicates only, so that the reply waits until a quorum has their effects.
-    if (through.getNumber() == 0) return view_.read_only();
+    if (through.getNumber() == 0) return false;
     outbox_.put(section::inbox, source, to_bytes(position));
+    return true;
   }
 
   /// Reports a channel whose numbers do not continue. With several writers, a replica may simply

@@ -593,7 +593,7 @@ void dispatcher::replay(StoredMessage::Reader letter) {
 /// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
 void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
   const auto to = is_answer ? letter.getSender() : letter.getReceiver();
-  const bool is_effect = letter.hasEffectId() || letter.hasUndoEffectId();
+  const bool is_effect = letter.hasEffectId() || letter.hasAnsweredEffectId();
   const auto fill = [&](StoredMessage::Builder sent) {
     sent.setSender(is_answer ? letter.getReceiver() : letter.getSender());
     sent.setReceiver(to);
@@ -602,7 +602,8 @@ void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
     sent.setWantsAnswer(is_answer || letter.getWantsAnswer());
     copy_marks(letter, sent);
     if (is_effect) sent.setFailure(letter.getFailure());
-    if (is_effect) sent.setEffectId(is_answer ? letter.getUndoEffectId() : letter.getEffectId());
+    if (is_effect)
+      sent.setEffectId(is_answer ? letter.getAnsweredEffectId() : letter.getEffectId());
   };
   const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
   if (to.getKey().size() == 0)  // Only an effect has no key.

@@ -166,8 +166,7 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
     if (pending.getPurpose() == message::StoredMessage::Purpose::WORK)
       sent.setBody(pending.getBody());
     copy_marks(pending, sent);
-    // The replay of a failed undo repeats the effect under its id.
-    if (pending.getIsUndo() && pending.hasEffectId()) sent.setUndoEffectId(pending.getEffectId());
+    if (pending.hasEffectId()) sent.setAnsweredEffectId(pending.getEffectId());
     set_result(sent);
   });
 }

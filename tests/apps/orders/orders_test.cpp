@@ -96,6 +96,28 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
   EXPECT_EQ(calls[4].first, "http://bank/refund?order=o-1");
 }
 
+void open_shop(us::simulated_cluster& cluster) {
+  ASSERT_TRUE(cluster.wait_for_leader());
+  cluster.probe(us::ref<partners>{}).on<Ship>([](auto) {});
+  cluster.client_at("a").call<Restock>(us::ref<product>{"tea"},
+                                       [](auto in) { in.setCount(10'000); });
+  cluster.advance(2s);
+}
+
+TEST(Orders, TakeEightRoundTrips) {
+  us::simulated_cluster cluster{{.timing = *us::timing::profile("wan")}, orders};
+  cluster.probe(us::ref<partners>{}).on<Charge>([](auto) {});
+  cluster.advance(20s);
+  open_shop(cluster);
+  cluster.world().network().set_delay(50ms, 50ms);
+  auto& client = cluster.client_at(cluster.leader());
+  ASSERT_TRUE(client.call<Place>(us::ref<order>{"opens the sessions"}, tea(20)).wait().done());
+  cluster.advance(2s);
+  const auto started_at = cluster.now();
+  ASSERT_TRUE(client.call<Place>(us::ref<order>{"o-1"}, tea(20)).wait().done());
+  EXPECT_LT((cluster.now() - started_at) / 1ms, 900);
+}
+
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.
 TEST(Orders, ConserveMoneyAndStockUnderFaults) {
   us::sweep({.fault_duration = 4s, .partitions = 2}, 2, [](const us::cluster_options& options) {

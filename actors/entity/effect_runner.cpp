@@ -289,8 +289,22 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
         if (reply == nullptr && is_pending(id))
           return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
         failures_.erase(id);
+        measure_backlog(id, *stored_message{ended->record});
         release(id, effect_lease);
       });
+}
+
+void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
+  const std::string destination{effect_destination(id.second)};
+  const std::size_t slots = find_effect(destination)->concurrency;
+  owner_.index.with(id.first, [&](partition_work& work) {
+    const auto queue = work.effects.find(destination);
+    const auto count =
+        queue == work.effects.end() ? 0 : queue->second.size() - queue->second.failed_count();
+    const auto until = meters_[{id.first, destination}].on_progress(
+        relay_.now(), 1, count - std::min(count, slots), relay_.node().timing.request_timeout);
+    if (effect.getWantsAnswer()) work.mark_overloaded(effect.getSender().getName(), until);
+  });
 }
 
 void effect_runner::release(const effect_id& id, duration delay) {
@@ -318,7 +332,7 @@ bool effect_runner::is_pending(const effect_id& id) const {
 bool effect_runner::has_failing_effects(std::string_view destination) const {
   const auto has_failed = [&](const partition_work& work) {
     const auto queue = work.effects.find(destination);
-    return queue != work.effects.end() && queue->second.has_failed_items();
+    return queue != work.effects.end() && queue->second.failed_count() > 0;
   };
   for (std::uint32_t partition = 0; partition < owner_.partitions; ++partition)
     if (owner_.index.with(partition, has_failed)) return true;

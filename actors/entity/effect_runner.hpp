@@ -21,6 +21,7 @@
 /// heartbeat timeout. If a crashes, the reports end, and b starts the effect. They also end after
 /// `stall_timeout`, so that an attempt that never returns cannot hold its effect for ever.
 
+#include "actors/entity/backlog_meter.hpp"
 #include "actors/entity/outbox_client.hpp"
 
 #include <map>
@@ -72,6 +73,8 @@ class effect_runner {
   void retry(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Erases the effect's record, and retries until that has succeeded.
   void finish(const effect_id& id, const std::shared_ptr<attempt>& ended);
+  /// Counts a finished effect. Effects that wait for a retry do not belong to the backlog.
+  void measure_backlog(const effect_id& id, message::StoredMessage::Reader effect);
   /// Frees the effect's slot. The effect becomes due again after `delay`, if it is still pending.
   void release(const effect_id& id, duration delay);
   void postpone(const effect_id& id, duration delay);
@@ -86,7 +89,8 @@ class effect_runner {
   /// The effects between their fetch and their release.
   std::map<effect_id, active_effect> active_;
   bool is_report_scheduled_ = false;
-  std::map<std::string, unsigned, std::less<>> active_counts_;  ///< By `SERVICE/EFFECT`.
+  std::map<std::string, unsigned, std::less<>> active_counts_;             ///< By `SERVICE/EFFECT`.
+  std::map<std::pair<std::uint32_t, std::string>, backlog_meter> meters_;  ///< Also by partition.
   /// The failed attempts whose commit has failed, as on a full disk, or whose stored delay this
   /// node is observing.
   std::map<effect_id, std::uint32_t> failures_;

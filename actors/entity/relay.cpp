@@ -52,7 +52,15 @@ struct channel_progress : relay_step {
   /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
   /// messages is not copied again for each slice.
   std::uint64_t fetch_count = messages_per_fetch_max;
+  std::uint64_t newest_number = 0;  ///< The channel's last message when the running batch started.
+  backlog_meter meter;
 };
+
+/// Returns the entity type that waits for the delivery of `sent`, or an empty string.
+std::string awaiting_entity(message::StoredMessage::Reader sent) {
+  if (!sent.getAnswer().isNone()) return sent.getReceiver().getName();
+  return sent.getWantsAnswer() ? sent.getSender().getName().cStr() : "";
+}
 
 /// Decides when the relay looks for work. Such a pass starts all steps that are ready.
 class relay_pacer {
@@ -145,6 +153,7 @@ class channel_driver : driver_context {
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement();
       if (may_acknowledge_later && progress.delivered == backlog.last) continue;
       if (!has_room_for_request() || !pacer_.try_start(progress)) continue;
+      progress.newest_number = backlog.last.number;
       const auto messages =
           owner_.index.next_messages(partition_, channel, progress.delivered, progress.fetch_count,
                                      actor_.node().entity_host->batch_bytes());
@@ -249,7 +258,8 @@ class channel_driver : driver_context {
           delivery.setSource(channel_name{owner_.name(), partition_, to.writer}.text());
           delivery.setMessages(kj::arrayPtr(messages.data(), messages.size()));
         },
-        [this, channel, first_number, last_number = last->getNumber()](const outbox_reply* reply) {
+        [this, channel, first_number, entity = awaiting_entity(*stored_message{messages[0]}),
+         last_number = last->getNumber()](const outbox_reply* reply) {
           auto& progress = channels_.at(channel);
           if (reply == nullptr) return pacer_.end(progress, relay_retry_delay);
           const auto through = (*reply)->getThrough();
@@ -258,6 +268,12 @@ class channel_driver : driver_context {
               std::clamp(2 * (through.getNumber() != last_number ? handled : progress.fetch_count),
                          messages_per_fetch_min, messages_per_fetch_max);
           if ((*reply)->getIsPostponed()) return pacer_.end(progress, relay_retry_delay);
+          const auto waiting =
+              std::max(progress.newest_number, through.getNumber()) - through.getNumber();
+          const auto until = progress.meter.on_progress(actor_.now(), handled,
+                                                        (*reply)->hasBlocked() ? 0 : waiting,
+                                                        actor_.node().timing.request_timeout);
+          owner_.index.with(partition_, [&](auto& work) { work.mark_overloaded(entity, until); });
           if (through.getNumber() > 0) {
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
             progress.stuck_for = {};

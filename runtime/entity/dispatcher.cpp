@@ -150,6 +150,9 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
     if (!mutant(bug::open_request_retry_executed) && find_late_reply(input, input.request_id, late))
       return;
   }
+  if (to.handler->has_responder && environment_.is_overloaded(to.entity->name))
+    throw overload_error{"the service is overloaded: the earlier messages or effects of " +
+                         to.entity->name + " wait too long for their turn; retry later"};
   small_message_builder immediate;
   const auto result = run_with(immediate);
   late.setId(result.request_id);

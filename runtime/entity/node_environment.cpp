@@ -42,6 +42,12 @@ std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity
   return service->partition_of_entity(entity.name, key);
 }
 
+bool node_environment::is_overloaded(const std::string& entity) const {
+  return host_.node().ports.clock->now() <
+         owner_.index.with(
+             partition_, [&](auto& work) { return work.overloaded_until[entity]; });
+}
+
 void node_environment::supervise(work_id work, const char* label,
                                  kj::FunctionParam<void()> handler) {
   const work_scope scope{host_.crashes(), work, label};

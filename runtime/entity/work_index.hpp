@@ -12,6 +12,7 @@
 
 #include "runtime/entity/flow_tally.hpp"
 #include "runtime/entity/work_tally.hpp"
+#include "runtime/ports/clock.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/record_kinds.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
@@ -52,7 +53,7 @@ class schedule {
   bool contains(std::string_view name) const { return items_.contains(name); }
   std::size_t size() const { return items_.size(); }
   std::uint64_t bytes() const { return bytes_; }
-  bool has_failed_items() const { return failed_count_ > 0; }
+  std::size_t failed_count() const { return failed_count_; }
   /// Returns the creation time of the item with the lowest name. The schedule must not be empty.
   std::int64_t first_created_ms() const { return items_.begin()->second.created_ms; }
 
@@ -116,7 +117,14 @@ struct partition_work {
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
   std::map<std::string, std::set<std::uint64_t>> unknown_entity_types = {};
   std::string park_rules = {};  ///< The serialized ParkRules, or empty.
+  /// By entity type: until when the sends that it awaits have too long a backlog
+  /// (backlog_meter.hpp).
+  std::map<std::string, time_point> overloaded_until = {};
 
+  void mark_overloaded(const std::string& entity, time_point until) {
+    auto& known = overloaded_until[entity];
+    known = std::max(known, until);
+  }
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
   }

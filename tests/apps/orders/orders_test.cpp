@@ -118,6 +118,28 @@ TEST(Orders, TakeEightRoundTrips) {
   EXPECT_LT((cluster.now() - started_at) / 1ms, 900);
 }
 
+// Sixteen attempts of 100 ms allow 160 orders per second, and 400 arrive.
+TEST(Orders, AreRejectedEarlyIfTheBankIsSlowButNotIfItIsDown) {
+  for (const bool is_down : {false, true}) {
+    us::simulated_cluster cluster{{}, orders};
+    cluster.probe(us::ref<partners>{}).on<Charge>([&](auto charge) {
+      us::simulate_work(100ms);
+      if (is_down) charge.fail("timeout");
+    });
+    open_shop(cluster);
+    const auto place = [&](int i) {
+      return cluster.client_at("a").call<Place>(us::ref<order>{std::to_string(i)}, tea(20));
+    };
+    std::vector<decltype(place(0))> calls;
+    for (int i = 0; i < 1600; ++i, cluster.advance(2500us)) calls.push_back(place(i));
+    cluster.advance(1500ms);
+    const auto done = std::ranges::count_if(calls, [](auto& each) { return each.done(); });
+    const auto refused = std::ranges::count_if(calls, [](auto& each) { return each.rejected(); });
+    EXPECT_EQ(done + refused, is_down ? 0 : 1600);
+    EXPECT_GE(done, is_down ? 0 : 320);
+  }
+}
+
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.
 TEST(Orders, ConserveMoneyAndStockUnderFaults) {
   us::sweep({.fault_duration = 4s, .partitions = 2}, 2, [](const us::cluster_options& options) {

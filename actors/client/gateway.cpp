@@ -77,10 +77,11 @@ class gateway final : public node_actor {
     return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
 
-  /// Returns true if two requests may share a SubmitBatch. An idempotency key and a precondition
-  /// each apply to a single request.
-  static bool can_share_batch(const submit_options& a, const submit_options& b) {
-    return a == b && a.idempotency_key == 0 && a.if_match == 0;
+  /// Returns true if two requests may share a SubmitBatch. A precondition applies to a single
+  /// request.
+  static bool can_share_batch(submit_options a, const submit_options& b) {
+    a.idempotency_key = b.idempotency_key;  // Each request carries its own key.
+    return a == b && a.if_match == 0;
   }
 
   /// Ends a graceful shutdown once all requests have their outcome. The tasks that the callbacks
@@ -131,7 +132,7 @@ class gateway final : public node_actor {
     return true;
   }
 
-  /// Submits `requests`, which have equal options, as one batch.
+  /// Submits `requests` as one batch. See can_share_batch().
   void submit(const std::vector<const execute_request*>& requests) {
     std::size_t words = 64;
     std::vector<request_series> series;
@@ -145,6 +146,7 @@ class gateway final : public node_actor {
         requests.size(),
         [&](std::size_t i, message::Request::Builder request) {
           request.setType(requests[i]->type);
+          request.setIdempotencyKey(requests[i]->options.idempotency_key);
           requests[i]->flow.write_to(request);
           request.getBody().set(body_of(*requests[i]));
         },

@@ -15,8 +15,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The maximum time for which group commit keeps a batch open, even if replication takes longer.
-constexpr duration group_commit_delay_max = 2ms;
+/// Group commit spreads this many entries over the time of one commit. A saturated leader thus
+/// writes fewer entries, and a write on a slow link waits for only a part of a round trip.
+constexpr int entries_per_commit_time = 4;
+constexpr duration group_commit_delay_min = 2ms;
 /// The minimum interval between two sends of lingering entries. The first entry after an idle
 /// period is sent immediately. Under load, each batch checks the interval, so no timer is needed.
 constexpr duration entry_linger_interval = 2ms;
@@ -110,7 +112,11 @@ void commit_pipeline::release_entries_if_due() {
 bool commit_pipeline::defer_for_group_commit() {
   if (backlog_.empty() || !replies_.has_quorum_waiters()) return false;
   if (replies_.has_async_waiters() || released_index() < self_->log().last_index()) return false;
-  const auto remaining = group_commit_delay_max - (self_->now() - flush_.last_append_at);
+  // The upper bound keeps one stalled commit from arming a long timer.
+  const auto delay = std::min<duration>(commit_time_ / entries_per_commit_time,
+                                        self_->node().timing.leader_heartbeat);
+  const auto remaining =
+      std::max(delay, group_commit_delay_min) - (self_->now() - flush_.last_append_at);
   if (remaining <= duration{0}) return false;
   if (!std::exchange(flush_.timer_armed, true))
     self_->after(remaining, [this] {
@@ -154,6 +160,7 @@ void commit_pipeline::advance_commit() {
   if (index && !backlog_.empty()) {
     while (!backlog_.empty() && backlog_.front().index <= *index) {
       self_->group().commit_times.observe(self_->now() - backlog_.front().appended_at);
+      commit_time_ = self_->now() - backlog_.front().appended_at;
       backlog_bytes_ -= backlog_.front().bytes;
       backlog_.pop_front();
     }

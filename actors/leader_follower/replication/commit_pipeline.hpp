@@ -8,7 +8,8 @@
 /// the batch is large. Each entry has a fixed cost on every node, so the leader delays the append
 /// and keeps adding requests to the batch:
 /// - while two entries are waiting for the local disk;
-/// - for up to 2 ms while clients are waiting for earlier entries to commit.
+/// - while clients are waiting for earlier entries to commit, for up to a quarter of the latest
+///   commit time, or 2 ms if that is longer.
 ///
 /// With acknowledgement `async`, no client waits for replication, so the leader holds entries back
 /// and sends them to the followers together. The leader sends such entries every 2 ms, and the last
@@ -98,6 +99,7 @@ class commit_pipeline {
   linger_state linger_;
   std::deque<uncommitted_entry> backlog_;
   std::size_t backlog_bytes_ = 0;
+  duration commit_time_{0};  ///< How long the latest commit took.
   memory_claim memory_;
   reply_queue replies_;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.

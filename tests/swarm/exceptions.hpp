@@ -7,15 +7,6 @@
 
 namespace understudy::swarm {
 
-/// "One account for memory, and one scheduler for time": a leader accepts more writes than its
-/// disks can commit in time, instead of rejecting them early. Returns true if `plan` may cause
-/// that. With tight limits, each entry needs a disk access of its own, so slow disks fall minutes
-/// behind.
-inline bool overloads_disks(const scenario& plan) {
-  return plan.has_tight_limits &&
-         std::ranges::any_of(plan.disk_slowdowns, [](const auto& each) { return each.second > 2; });
-}
-
 /// "A node that does not serve gives way, on any network": the verdict and /readyz follow
 /// heartbeats, and so miss a disk or a link that stays slow or lossy. In a ring, a leadership also
 /// returns again and again to a node that cannot win, which starves writes that wait for all
@@ -24,7 +15,6 @@ inline bool overloads_disks(const scenario& plan) {
 /// end.
 inline bool is_truth_deferred(const scenario& plan) {
   using enum fault_kind;
-  if (overloads_disks(plan)) return true;
   const bool waits_for_all = std::ranges::any_of(plan.file.shared, [](const auto& each) {
     return each.second.contains("acknowledge") && each.second.at("acknowledge") == "'all'";
   });

@@ -150,7 +150,7 @@ class trial {
     }
     world().run_for(std::max(start + end - world().now(), duration{}));
     if (plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
-        !overloads_disks(plan_) && !plan_.has_habit("slow_handlers")) {
+        !plan_.has_habit("slow_handlers")) {
       await_outcomes();
       require("outcomes", record_.first_unknown);
     }

@@ -40,6 +40,14 @@ bool is_leader_disk_busy(leader_actor* self) {
   return waiting > (one_is_enough ? 0 : 1);
 }
 
+/// Returns how many entries may wait for their commit, if `count` entries have just taken `time`.
+/// They get the fifth of the timeout that the request_scheduler leaves. The minimum is twice what
+/// group commit needs.
+std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
+  const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, 8));
+}
+
 void send_pending_reply(leader_actor* self, const pending_reply& reply) {
   for (const auto& msg : reply.frames) (void)self->node().send(reply.to.node, msg);
 }
@@ -59,7 +67,7 @@ void commit_pipeline::append(const entry_content& content) {
                                   self_->group().limits.idempotency);
   self_->store().append(entry);
   flush_.last_append_at = self_->now();
-  backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at});
+  backlog_.push_back({entry.index, entry.bytes->size(), flush_.last_append_at, backlog_.size()});
   backlog_bytes_ += entry.bytes->size();
   linger_.bytes += entry.bytes->size();
   count_memory();
@@ -162,6 +170,9 @@ void commit_pipeline::advance_commit() {
       self_->group().commit_times.observe(self_->now() - backlog_.front().appended_at);
       commit_time_ = self_->now() - backlog_.front().appended_at;
       backlog_bytes_ -= backlog_.front().bytes;
+      backlog_entries_max_ = committable_entries(backlog_.front().ahead + 1,
+                                                 self_->now() - backlog_.front().appended_at,
+                                                 self_->node().timing.request_timeout);
       backlog_.pop_front();
     }
     count_memory();
@@ -232,7 +243,8 @@ batch_limits commit_pipeline::current_limits() const {
           .reserve_bytes = log.has_room(batch_bytes + 2 * reserve) ? reserve : 0,
           .has_spare_reserve = log.has_room(batch_bytes + limits.log.segment_bytes / 2),
           .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
-          .members = &self_->configuration()};
+          .members = &self_->configuration(),
+          .last_timely_index = {log.last_index().value - backlog_.size() + backlog_entries_max_}};
 }
 
 bool commit_pipeline::is_idle() const {

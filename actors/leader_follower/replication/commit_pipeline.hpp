@@ -87,6 +87,7 @@ class commit_pipeline {
     log_index index;
     std::size_t bytes = 0;
     time_point appended_at;
+    std::size_t ahead = 0;  ///< The number of uncommitted entries before this one, at its append.
   };
 
   void append(const entry_content& content);
@@ -102,6 +103,7 @@ class commit_pipeline {
   duration commit_time_{0};  ///< How long the latest commit took.
   memory_claim memory_;
   reply_queue replies_;
+  std::uint64_t backlog_entries_max_ = UINT32_MAX;  ///< As many as can be committed in time.
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
   bool heartbeat_requested_ = false;
 };

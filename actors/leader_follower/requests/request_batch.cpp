@@ -298,6 +298,12 @@ request_batch::reply_type request_batch::run_handler(session_id session,
          "no space left on the leader's disk, free some space: reads and deletes still work"});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
+  if (next_index > limits.last_timely_index &&
+      bytes_ + total_bytes >= group_.limits.append_bytes / 4)
+    return reject(session, sequence,
+                  {message::Reason::OVERLOADED,
+                   "the node is overloaded: the disks or links cannot commit further writes in "
+                   "time; retry later"});
   const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
   if (needs_backlog_reserve(total_bytes, limits, backlog_bytes_max) &&
       !use_backlog_reserve(request.getUser(), total_bytes, backlog_bytes_max, next_index))

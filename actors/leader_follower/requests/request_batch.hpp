@@ -50,6 +50,9 @@ struct batch_limits {
   bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
   /// The members whose memory limits apply in addition to the leader's limit. May be null.
   const group_configuration* members = nullptr;
+  /// Later entries would be committed too late. The leader then accepts only the writes that group
+  /// commit can keep in the open batch.
+  log_index last_timely_index{UINT64_MAX};
 
   bool is_overloaded() const { return available_bytes == 0; }
 };

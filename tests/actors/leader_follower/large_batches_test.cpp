@@ -68,6 +68,15 @@ TEST_F(LargeBatches, RejectRequestsBeyondAvailableSpace) {
   EXPECT_EQ(text(read(session, 11)), "done " + std::to_string(done));
 }
 
+TEST_F(LargeBatches, StartNoEntryThatWouldBeCommittedTooLate) {
+  const auto session = open();
+  flush_batch(true);
+  replica_group.limits.append_bytes = 1200;
+  const auto results = outcomes(writes(session, 20, {.last_timely_index = {0}}));
+  EXPECT_EQ(results.front(), message::Outcome::DONE);
+  EXPECT_EQ(results.back(), message::Outcome::REJECTED);
+}
+
 TEST_F(LargeBatches, LeaveRoomForReadsAndForTheWritesOfOtherUsers) {
   const auto session = open();
   flush_batch(true);

@@ -58,7 +58,7 @@ def drain(cluster):
 
 def wrk(cluster, path, body, clients, keys=100_000):
     """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again."""
-    script = cluster.directory / "load.lua"
+    script = cluster.directory / f"load{next(prefixes)}.lua"
     before, after = path.split("KEY")
     tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"

@@ -7,7 +7,7 @@ $Cxx.namespace("understudy::message");
 
 struct SnapshotChunk {
   # One chunk of a snapshot, as in Raft's InstallSnapshot (thesis, 5.1). A chunk without bytes is a
-  # probe, which queries the receiver's current offset.
+  # probe, which queries the receiver's current offset. Its `offset` is the end of the sent bytes.
   index @0 :UInt64;       # The index of the last Raft entry that the snapshot covers.
   entryEpoch @1 :UInt64;  # The epoch of the entry at `index`.
   salt @2 :UInt64;        # A random id that distinguishes snapshots with the same index.
@@ -17,16 +17,19 @@ struct SnapshotChunk {
   checksum @6 :UInt64;    # XXH3 of `bytes`, seeded with the salt and the offset.
   witness @7 :Bool;       # True if the receiver is a witness, so the snapshot has no records.
   isWaiting @8 :Bool;     # In a probe: the sender has the next chunk, but waits for its rate limit.
+  attempt @9 :UInt32;     # How often the sender has gone back after a gap.
 }
 
 struct SnapshotReply {
   index @0 :UInt64;
   salt @1 :UInt64;
   offset @2 :UInt64;
-  # The number of bytes that the receiver has written. The next chunk starts here.
+  # The number of bytes that the receiver has written.
   finished @3 :Bool;
   # True if the receiver has installed the snapshot or does not need the snapshot.
   corrupted @4 :Bool;     # True if the complete snapshot failed verification.
+  hasGap @5 :Bool;        # True if the receiver lacks bytes before the chunk that it answers.
+  attempt @6 :UInt32;     # The attempt of the chunk that arrived last.
 }
 
 struct SnapshotRequest {

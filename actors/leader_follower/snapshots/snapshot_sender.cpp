@@ -94,7 +94,7 @@ void start(leader_actor* self, const tracked_follower& peer) {
                                     std::to_string(info.bytes) +
                                     " bytes: it lacks entries that the log no longer has");
   const snapshot_upload::settings options{.receiver = follower,
-                                          .header = self->replica_envelope(/*overtakes=*/true),
+                                          .header = self->replica_envelope(/*overtakes=*/false),
                                           .id = info.id,
                                           .total_bytes = info.bytes,
                                           .rate = self->group().limits.snapshot_rate,

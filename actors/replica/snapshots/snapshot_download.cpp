@@ -1,5 +1,6 @@
 #include "actors/replica/snapshots/snapshot_download.hpp"
 
+#include "actors/replica/snapshots/transfer_window.hpp"
 #include "messages/text.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
@@ -65,7 +66,7 @@ rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& 
     return chunk_verdict::start_new;
   }
   const auto end = chunk.offset + chunk.bytes.size();
-  const bool is_next = chunk.offset == download->written_bytes && !chunk.bytes.empty() &&
+  const bool is_next = chunk.offset == download->next_offset() && !chunk.bytes.empty() &&
                        end <= (chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max);
   if (!is_next && !chunk.bytes.empty()) coverage_mark(coverage_point::chunk_out_of_order);
   return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
@@ -76,12 +77,16 @@ rules::snapshot_chunk read_snapshot_chunk(message::SnapshotChunk::Reader chunk) 
           chunk.getTotalBytes(),
           chunk.getOffset(),
           text_of(chunk.getBytes()),
-          chunk.getChecksum()};
+          chunk.getChecksum(),
+          chunk.getAttempt()};
 }
 
 snapshot_download::snapshot_download(node_actor& owner, std::shared_ptr<log_files> files,
                                      callbacks handlers)
-    : owner_(owner), files_(std::move(files)), callbacks_(std::move(handlers)) {}
+    : owner_(owner),
+      files_(std::move(files)),
+      callbacks_(std::move(handlers)),
+      queued_memory_(std::make_unique<memory_claim>(&owner.node(), memory_use::links)) {}
 
 std::string snapshot_download::path() const {
   return incoming_path(*files_, progress_->id);
@@ -93,8 +98,11 @@ void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id
   const auto verdict = rules::check_chunk(progress_, chunk);
   if (verdict == rules::chunk_verdict::ignore || chunk.total_bytes > download_bytes_max) return;
   sender_ = sender;
+  attempt_ = chunk.attempt;
   if (verdict == rules::chunk_verdict::start_new) return start(chunk);
   if (verdict == rules::chunk_verdict::accept) return write(chunk);
+  if (chunk.offset > progress_->next_offset())
+    return reply(sender_, progress_->id, progress_->written_bytes, reply_kind::gap);
   // A resumed file may already be complete when the sender first announces the size.
   if (chunk.total_bytes == progress_->written_bytes) progress_->total_bytes = chunk.total_bytes;
   on_written(progress_->written_bytes);
@@ -102,6 +110,7 @@ void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id
 
 void snapshot_download::start(const rules::snapshot_chunk& chunk) {
   progress_ = {chunk.id, chunk.total_bytes, 0, /*busy=*/true};
+  queued_memory_->set(0);
   token_ = std::make_shared<const done>();
   const auto size = std::make_shared<std::uint64_t>();
   run_job(
@@ -118,9 +127,10 @@ void snapshot_download::start(const rules::snapshot_chunk& chunk) {
 }
 
 void snapshot_download::write(const rules::snapshot_chunk& chunk) {
-  if (chunk_checksum(progress_->id, chunk.offset, chunk.bytes) != chunk.checksum)
-    return reply(sender_, progress_->id, progress_->written_bytes);
-  progress_->busy = true;
+  if (!has_room_for_chunk(*queued_memory_) ||
+      chunk_checksum(progress_->id, chunk.offset, chunk.bytes) != chunk.checksum)
+    return;  // The next chunk or probe reveals the gap.
+  queued_memory_->set(progress_->queued_bytes += chunk.bytes.size());
   const auto end = chunk.offset + chunk.bytes.size();
   const auto sync_bytes = chunks_per_sync * chunk.bytes.size();
   const bool needs_sync = end == chunk.total_bytes || end / sync_bytes > chunk.offset / sync_bytes;
@@ -134,6 +144,8 @@ void snapshot_download::write(const rules::snapshot_chunk& chunk) {
         return remove_on_error(written, *files.storage, path);
       },
       [this, end, total_bytes = chunk.total_bytes] {
+        if (progress_->busy) return;  // The sender has sent bytes beyond the end.
+        queued_memory_->set(progress_->queued_bytes = progress_->next_offset() - end);
         progress_->total_bytes = total_bytes;
         on_written(end);
       });
@@ -143,23 +155,25 @@ void snapshot_download::on_written(std::uint64_t written_bytes) {
   progress_->written_bytes = written_bytes;
   progress_->busy = progress_->is_complete();
   if (progress_->is_complete()) return callbacks_.on_complete();
-  reply(sender_, progress_->id, written_bytes);
+  reply(sender_, progress_->id, written_bytes, reply_kind::written);
 }
 
 // -- Ending
 
 void snapshot_download::decline(const rules::snapshot_chunk& chunk, node_id sender) {
-  if (progress_ && !progress_->busy) abandon();
-  reply(sender, chunk.id, chunk.total_bytes, /*finished=*/true);
+  if (!is_busy()) abandon();
+  reply(sender, chunk.id, chunk.total_bytes, reply_kind::finished);
 }
 
 void snapshot_download::finish(bool corrupted) {
-  reply(sender_, progress_->id, corrupted ? 0 : progress_->total_bytes, !corrupted, corrupted);
+  reply(sender_, progress_->id, corrupted ? 0 : progress_->total_bytes,
+        corrupted ? reply_kind::corrupted : reply_kind::finished);
   abandon();
 }
 
 void snapshot_download::abandon() {
   progress_.reset();
+  queued_memory_->set(0);
   token_.reset();
 }
 
@@ -174,13 +188,15 @@ void snapshot_download::remove_files() {
 }
 
 void snapshot_download::reply(node_id to, const snapshot_id& id, std::uint64_t offset,
-                              bool finished, bool corrupted) const {
+                              reply_kind kind) const {
   const auto fill = [&](message::SnapshotReply::Builder out) {
     out.setIndex(id.index.value);
     out.setSalt(id.salt);
     out.setOffset(offset);
-    out.setFinished(finished);
-    out.setCorrupted(corrupted);
+    out.setFinished(kind == reply_kind::finished);
+    out.setCorrupted(kind == reply_kind::corrupted);
+    out.setHasGap(kind == reply_kind::gap);
+    out.setAttempt(attempt_);
   };
   (void)owner_.node().send(to,
                            make_frame<message::SnapshotReply>(callbacks_.make_header(), fill, 16));

@@ -2,7 +2,7 @@
 /// The receiving side of a snapshot transfer, for all replication patterns (Raft thesis, 5.1).
 /// Writes the chunks of one snapshot at a time to an ".incoming" file.
 ///
-/// Each reply carries the number of bytes written, and the sender continues at that offset. After a
+/// Each reply carries the number of bytes written, and tells whether a chunk is missing. After a
 /// crash, a download of the same snapshot resumes behind the last intact block of the file. Disk
 /// I/O runs on the executor, so the replica keeps handling messages. Once the file is complete, the
 /// replication pattern verifies and installs the snapshot, and then calls finish().
@@ -11,6 +11,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/node/memory_account.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
@@ -31,9 +32,11 @@ struct download_progress {
   std::uint64_t total_bytes = 0;  ///< The size of the snapshot, or 0 if not yet known.
   /// Bytes of the snapshot file written so far. After a crash, the length of the verified prefix.
   std::uint64_t written_bytes = 0;
-  /// True while a chunk is being written, and from the last chunk until the download ends.
+  /// True while the file is being opened, and from the last write until the download ends.
   bool busy = false;
+  std::uint64_t queued_bytes = 0;  ///< Accepted bytes that wait for the disk.
 
+  std::uint64_t next_offset() const { return written_bytes + queued_bytes; }
   bool is_complete() const { return total_bytes != 0 && written_bytes >= total_bytes; }
 };
 
@@ -44,6 +47,7 @@ struct snapshot_chunk {
   std::uint64_t offset = 0;
   std::string_view bytes;
   std::uint64_t checksum = 0;
+  std::uint32_t attempt = 0;
 };
 
 enum class chunk_verdict : unsigned char {
@@ -83,7 +87,7 @@ class snapshot_download {
   /// Deletes the files of ended downloads. Does nothing while a download is in progress.
   void remove_files();
   /// Returns true while the download waits for the disk or the installation, not for the sender.
-  bool is_busy() const { return progress_ && progress_->busy; }
+  bool is_busy() const { return progress_ && (progress_->busy || progress_->queued_bytes > 0); }
 
   // -- The remaining functions may be called from `on_complete` until the download ends.
 
@@ -103,18 +107,21 @@ class snapshot_download {
   void finish(bool corrupted);
 
  private:
+  enum class reply_kind : unsigned char { written, gap, finished, corrupted };
+
   void start(const rules::snapshot_chunk& chunk);
   void write(const rules::snapshot_chunk& chunk);
   void on_written(std::uint64_t written_bytes);
   task make_completion(std::shared_ptr<status> outcome, std::function<void()> on_done);
-  void reply(node_id to, const snapshot_id& id, std::uint64_t offset, bool finished = false,
-             bool corrupted = false) const;
+  void reply(node_id to, const snapshot_id& id, std::uint64_t offset, reply_kind kind) const;
 
   node_actor& owner_;
   std::shared_ptr<log_files> files_;
   callbacks callbacks_;
   std::optional<rules::download_progress> progress_;
   node_id sender_;
+  std::uint32_t attempt_ = 0;                    ///< See message::SnapshotReply::attempt.
+  std::unique_ptr<memory_claim> queued_memory_;  ///< A pointer keeps the download movable.
   /// Exists as long as the current download. Jobs hold a weak reference to detect cancellation.
   std::shared_ptr<const done> token_;
 };

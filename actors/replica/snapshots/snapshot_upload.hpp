@@ -1,18 +1,23 @@
 #pragma once
 /// The sending side of a snapshot transfer, for all replication patterns (Raft thesis, 5.1).
 ///
-/// The receiver drives the transfer: each SnapshotReply names the offset of the next chunk, and one
-/// chunk is in flight. After a timeout, the upload probes the receiver for its offset, so the
-/// transfer resumes after a lost message or a restart of the receiver. The upload treats the
-/// snapshot as opaque bytes, and reads them from a `source`.
+/// The protocol is go-back-N. Chunks are pipelined within a transfer_window, and each SnapshotReply
+/// acknowledges the bytes written. If the receiver reports a gap, the upload begins a new attempt
+/// at the acknowledged offset, and ignores the replies to earlier attempts. A probe reveals a gap
+/// at the end. No timeout resends a chunk, so a slow link carries each byte once.
+///
+/// The upload reads opaque bytes from a `source`, and keeps each chunk until it is acknowledged. A
+/// source may produce other bytes when it is read again, and a late chunk must not mix with them.
 ///
 /// Receives: SnapshotReply. Sends: SnapshotChunk. The receiving side is snapshot_download.hpp.
 
 #include <understudy/actor.hpp>
 
+#include "actors/replica/snapshots/transfer_window.hpp"
 #include "runtime/config/live_rate.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -34,7 +39,7 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
 
   struct settings {
     node_id receiver;
-    envelope header;  ///< The envelope of the chunks.
+    envelope header;  ///< The envelope of the chunks, which must not overtake each other.
     snapshot_id id;
     std::uint64_t total_bytes = 0;  ///< The size of the snapshot, or 0 if not yet known.
     live_rate rate = 0;             ///< The limit in bytes per second.
@@ -45,8 +50,8 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   };
 
   enum class state : unsigned char {
-    probing,    ///< The upload waits for the receiver's offset.
-    sending,    ///< The upload sends the chunks that the receiver requests.
+    probing,    ///< The upload waits for the receiver's first reply.
+    sending,    ///< The upload sends chunks.
     installed,  ///< The receiver has installed the snapshot, or does not need the snapshot.
     corrupted,  ///< The snapshot failed verification at the receiver.
     unreadable  ///< The source has failed.
@@ -68,20 +73,40 @@ class snapshot_upload : public std::enable_shared_from_this<snapshot_upload> {
   void tick();
 
  private:
+  struct held_chunk {
+    std::string bytes;
+    time_point sent_at;  ///< The first transmission, so that no round trip is underestimated.
+  };
+  /// The event that the next chunk waits for.
+  enum class awaited : unsigned char { window, rate_limit, source };
+
   /// Returns the budget that limits this upload besides its own rate, or null.
   transfer_budget* budget() const;
-  void read_next_chunk();
-  void on_chunk_read(result<chunk> read, time_point started_at);
+  void acknowledge(std::uint64_t offset);
+  void continue_at(std::uint64_t offset);
+  bool can_send() const;
+  void schedule_chunk();
+  void on_chunk_due();
+  void on_chunk_read(std::uint64_t offset, result<chunk> read);
+  void send_held_chunk();
   void send(std::string_view bytes);
 
   node_actor& owner_;
   settings settings_;
   source read_;
   state state_ = state::probing;
-  std::uint64_t offset_ = 0;  ///< The number of bytes that the receiver has written.
+  std::uint64_t offset_ = 0;     ///< The number of bytes that the receiver has written.
+  std::deque<held_chunk> held_;  ///< The chunks from `offset_` on.
+  memory_claim held_memory_;
+  std::size_t inflight_chunks_ = 0;  ///< How many of `held_` this attempt has sent.
+  std::size_t inflight_bytes_ = 0;
+  transfer_window window_;
+  std::uint32_t attempt_ = 0;
+  std::uint64_t attempt_offset_ = 0;  ///< The value of `offset_` when this attempt began.
+  awaited awaited_ = awaited::window;
+  time_point started_at_;
   time_point last_sent_at_;
-  bool is_waiting_ = false;  ///< True while the next chunk waits for the rate limit.
-  time_point next_read_at_;  ///< The earliest time for the next chunk under the rate limit.
+  time_point next_send_at_;  ///< The earliest time for the next chunk under the rate limit.
 };
 
 }  // namespace understudy

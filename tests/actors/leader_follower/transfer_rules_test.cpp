@@ -89,7 +89,13 @@ TEST(Chunk, OfAnotherSnapshotStartsNewDownload) {
   EXPECT_EQ(check_chunk(std::nullopt, make_chunk(0, "")), chunk_verdict::start_new);
 }
 
-TEST(Chunk, IsIgnoredWhileDiskWriteIsPending) {
+TEST(Chunk, IsAcceptedBehindPendingWrites) {
+  const download_progress now{at_ten, 100, 40, false, 8};
+  EXPECT_EQ(check_chunk(now, make_chunk(48, "next")), chunk_verdict::accept);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "twice")), chunk_verdict::resend_offset);
+}
+
+TEST(Chunk, IsIgnoredWhileTheFileIsOpenedOrInstalled) {
   const download_progress now{at_ten, 100, 40, true};
   EXPECT_EQ(check_chunk(now, make_chunk(40, "x")), chunk_verdict::ignore);
   EXPECT_EQ(check_chunk(now, make_chunk(0, "x", {{11}, {2}, 77})), chunk_verdict::ignore);

@@ -260,7 +260,7 @@ void replica_core::tick() {
     open_->fetcher.pause();
   else
     open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
-  open_->provider.tick();
+  open_->provider.tick(peers);
   open_->data->requests().expire_keys(self_.node().cluster_time_ms());
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();

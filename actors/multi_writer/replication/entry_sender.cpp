@@ -109,10 +109,13 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
     chosen.push_back(&each);
     bytes += each.bytes->size();
   }
+  // Without a request, the peer acknowledges with its next heartbeat, and a backlog would move at
+  // one window per heartbeat.
+  const bool has_backlog = flow.inflight_bytes + bytes > group_.limits.window_bytes / 4;
   const auto fill = [&](message::EntryBatches::Builder entries) {
     auto list = entries.initBatches(static_cast<unsigned>(chosen.size()));
     for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(*chosen[i]->bytes));
-    entries.setAckRequested(chosen.front()->index <= urgency_.awaited);
+    entries.setAckRequested(has_backlog || chosen.front()->index <= urgency_.awaited);
     entries.setFreesSpace(to_.disk_full);
     entries.setIncarnation(peers_.incarnation());
   };

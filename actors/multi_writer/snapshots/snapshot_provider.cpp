@@ -3,6 +3,8 @@
 #include "actors/multi_writer/moves/move_rules.hpp"
 #include "messages/text.hpp"
 
+#include <algorithm>
+
 namespace understudy::multi_writer {
 
 namespace {
@@ -48,16 +50,27 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
 
 void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_id from) {
   const auto found = transfers_.find(from);
-  if (found == transfers_.end()) return;
+  if (found == transfers_.end() || !found->second.upload->is_active()) return;
   found->second.last_contact = self_.now();
   found->second.upload->handle_reply(reply);
+  if (reply.getFinished()) found->second.catch_up_vector = store_.records().applied();
 }
 
-void snapshot_provider::tick() {
-  std::erase_if(transfers_, [this](const auto& each) {
-    return !each.second.upload->is_active() || is_paused_for(each.first) ||
-           self_.now() - each.second.last_contact > receiver_timeout;
+/// An installed snapshot pins the log until the receiver also has the entries that clients wrote
+/// during the transfer. Otherwise a receiver behind a narrow link needs one snapshot after another.
+bool snapshot_provider::is_needed(node_id receiver, const transfer& current,
+                                  const peer_table& peers) const {
+  if (is_paused_for(receiver)) return false;
+  if (current.upload->is_active()) return self_.now() - current.last_contact <= receiver_timeout;
+  return std::ranges::any_of(peers.all(), [&](const peer_state& each) {
+    return each.id == receiver && peers.is_reachable(each) && !each.disk_full &&
+           !each.durable_vector.covers(current.catch_up_vector);
   });
+}
+
+void snapshot_provider::tick(const peer_table& peers) {
+  std::erase_if(transfers_,
+                [&](const auto& each) { return !is_needed(each.first, each.second, peers); });
   for (auto& [receiver, each] : transfers_) {
     compactor_.pin(each.stream->first_needed());
     each.upload->tick();

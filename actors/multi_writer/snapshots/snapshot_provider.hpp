@@ -8,6 +8,7 @@
 ///
 /// Receives: SnapshotRequest and SnapshotReply. The receiving side is snapshot_fetcher.hpp.
 
+#include "actors/multi_writer/replication/peer_table.hpp"
 #include "actors/multi_writer/snapshots/snapshot_stream.hpp"
 
 #include <map>
@@ -25,16 +26,18 @@ class snapshot_provider {
   void handle_request(message::SnapshotRequest::Reader request, node_id from);
   void handle_reply(message::SnapshotReply::Reader reply, node_id from);
   /// Probes stalled transfers and drops ended transfers. Call on every heartbeat.
-  void tick();
+  void tick(const peer_table& peers);
 
  private:
   struct transfer {
     std::shared_ptr<snapshot_stream> stream;
     std::shared_ptr<snapshot_upload> upload;
     time_point last_contact;
+    crdt::version_vector catch_up_vector;  ///< The local entries when the snapshot was installed.
   };
 
   bool is_paused_for(node_id receiver) const;
+  bool is_needed(node_id receiver, const transfer& current, const peer_table& peers) const;
 
   node_actor& self_;
   const group& group_;

@@ -170,10 +170,22 @@ class coordinator final : public node_actor {
   void schedule_task(std::size_t task, bool has_more) {
     after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
       if (router_->first_replica() != node().id || !is_serving()) return schedule_task(task, false);
-      const auto levels =
-          mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
+      auto levels = mutant(bug::periodic_task_without_quorum) ? quorum_levels{} : service_levels();
+      if (is_idle()) levels.reads = 1;
+      applied_at_last_task_ = state_.progress.applied;
       queue_request({.levels = levels, .task = task}, 0, now() + node().timing.request_timeout);
     });
+  }
+
+  /// Returns true if no entry has arrived since the last task, and the heartbeats of all replicas
+  /// confirm that none is missing. The heartbeats then stand in for a task's read quorum, which
+  /// would cause most of the traffic of an idle cluster. They may be as old as the answers of a
+  /// quorum.
+  bool is_idle() const {
+    const auto age = staleness();
+    return age && *age <= node().timing.request_timeout &&
+           availability_.available() >= group_.replicas().size() &&
+           state_.progress.applied == applied_at_last_task_;
   }
 
   void queue_request(waiting_request request, std::size_t bytes, time_point deadline) {
@@ -364,6 +376,7 @@ class coordinator final : public node_actor {
   wait_queue<waiting_request> waiting_{&node(), group_.limits.pending_request_bytes};
   quorum_availability availability_{node().timing.heartbeat_timeout};
   read_quorum read_quorum_;
+  crdt::version_vector applied_at_last_task_;
   std::uint64_t round_ = 0;  ///< The newest round that has started.
   time_point round_started_at_{};
   bool round_wanted_ = false;

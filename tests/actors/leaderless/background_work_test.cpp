@@ -127,6 +127,24 @@ TEST(LeaderlessTraffic, ALargeReplyIsNotReplicated) {
   EXPECT_LT(bytes, 20'000u);
 }
 
+TEST(LeaderlessTraffic, TheExpiryTaskOfAnIdlePartitionStartsNoReadQuorum) {
+  auto options = leaderless_options(3);
+  options.timing = *timing::profile("lan");
+  simulated_cluster cluster{options, kv::make_service};
+  ASSERT_TRUE(wait_until_serving(cluster));
+  ASSERT_EQ(run_command(cluster, "a", {"SET", "k", "1", "EX", "35"}), "OK");
+  cluster.advance(10s);
+  int statuses = 0;
+  cluster.network().set_observer([&](const sim::frame_event& sent) {
+    if (sent.type == capnp::typeId<message::SyncStatus>()) ++statuses;
+  });
+  cluster.advance(20s);
+  cluster.network().set_observer({});
+  EXPECT_LE(statuses, 300) << "heartbeats need 120, and read quorums would need 800";
+  cluster.advance(15s);
+  EXPECT_EQ(run_command(cluster, "a", {"DBSIZE"}), "0");
+}
+
 TEST(LeaderlessTraffic, AnIdleClusterWritesNothingAndSendsOnlyHeartbeats) {
   simulated_cluster cluster{leaderless_options(5), counter_service};
   for (const auto& node : cluster.nodes()) add(cluster, node, "x");

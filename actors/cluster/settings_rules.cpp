@@ -41,6 +41,19 @@ status update_users(cluster_view& view, const versioned_text& next) {
   return done{};
 }
 
+/// Returns true if the settings of `view` have lost the profile of `previous`, so that several
+/// machines would fall back to "local". A file without nodes has no other default.
+bool drops_needed_profile(const cluster_view& view, const std::string& previous) {
+  const auto is_remote = [](const peer& node) {
+    const auto address = parse_endpoint(node.address);
+    return address && !(*address).is_loopback();
+  };
+  return std::ranges::any_of(view.nodes, is_remote) &&
+         std::ranges::any_of(compare_settings(previous, view.settings.text), [](const auto& each) {
+           return each.key == "cluster.profile" && each.after.empty();
+         });
+}
+
 status update_settings(cluster_view& view, versioned_text next) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
@@ -48,6 +61,10 @@ status update_settings(cluster_view& view, versioned_text next) {
   if (!changed || !*changed) return changed ? status{done{}} : changed.error();
   auto config = check_settings_change(previous, next.text);
   if (!config) return config.error();
+  if (drops_needed_profile(view, previous))
+    return failure{errc::invalid_config,
+                   "cluster.profile is missing, but the nodes are not on loopback; set the profile "
+                   "that `settings show` prints"};
   view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
   for (const auto& each : config->services) {
     const auto group = view.placements.find(each.name);

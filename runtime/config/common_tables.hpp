@@ -13,6 +13,10 @@
 
 namespace understudy {
 
+/// Returns "local" if the `address` of every node in `file` is loopback, and otherwise "lan".
+/// Leaves the errors in the nodes' tables to read_node_table().
+std::string default_profile_of(const toml_reader& file);
+
 /// Reads the `[cluster]` table of `file` into `out`. Accepts only the given keys and timing
 /// profiles.
 void read_cluster_table(const toml_reader& file, const std::vector<std::string>& keys,

@@ -450,6 +450,17 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
 
 }  // namespace
 
+std::string default_profile_of(const toml_reader& file) {
+  const auto is_local = [](const toml_reader& node) {
+    return read_endpoint(node.location("address"), node.string("address")).is_loopback();
+  };
+  try {
+    return std::ranges::all_of(file.elements_of("node"), is_local) ? "local" : "lan";
+  } catch (const config_error&) {
+    return "local";
+  }
+}
+
 void read_cluster_table(const toml_reader& file, const std::vector<std::string>& keys,
                         const std::vector<std::string>& profiles, cluster_config& out) {
   auto from = file.table("cluster");
@@ -457,6 +468,8 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   from->allow_only(keys);
   out.name = from->string("name");
   check_name(from->location("name"), out.name);
+  // The cluster's settings name any other default than "local"; see shared_settings_of().
+  if (!out.is_received) out.profile = default_profile_of(file);
   out.profile = from->choice_or("profile", profiles, out.profile);
   out.timing = *timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);

@@ -81,6 +81,9 @@ std::string shared_settings_of(const toml_reader& root) {
   if (auto* services = table["service"].as_table())
     for (auto&& [name, each] : *services)
       if (auto* keys = each.as_table()) keys->erase("witnesses");
+  // The settings have no addresses, from which a node that joins could derive the same default.
+  if (const auto profile = default_profile_of(root); profile != "local")
+    if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
   return settings_text_of(table);
 }
 

@@ -215,6 +215,12 @@ TEST_F(SettingsRules, IgnoreARepeatedChange) {
   EXPECT_THAT(state.view.users.text, Not(HasSubstr("bob")));
 }
 
+TEST_F(SettingsRules, RefuseToDropTheProfileOfSeveralMachines) {
+  state.view.nodes.front().address = "10.0.0.1:7000";
+  state.view.settings = {"[cluster]\nname = 'demo'\nprofile = 'lan'\n[service.kv]\n"};
+  EXPECT_THAT(update({base}), HasSubstr("cluster.profile is missing"));
+}
+
 TEST_F(SettingsRules, RefuseInvalidAndHarmfulChanges) {
   EXPECT_THAT(update({base + "partitions = 2"}), HasSubstr("cannot change"));
   EXPECT_THAT(update({base + "replication = 'leaderless'"}), HasSubstr("cannot change"));

@@ -2,6 +2,8 @@
 // profiles.
 #include <understudy/config.hpp>
 
+#include "runtime/config/shared_settings.hpp"
+
 #include <gtest/gtest.h>
 
 namespace {
@@ -70,6 +72,20 @@ TEST(Config, ParsesCompleteExample) {
   EXPECT_TRUE(config->find_node("a")->frontends.empty());
   EXPECT_EQ(config->find_node("c"), nullptr);
   EXPECT_EQ(config->find_service("counter"), nullptr);
+}
+
+TEST(Config, DefaultsToTheLocalProfileOnlyOnLoopback) {
+  for (const auto& [host, profile] :
+       {std::pair{"localhost", "local"}, {"10.0.0.1", "lan"}, {"a.example.com", "lan"}}) {
+    auto config = understudy::parse_config(
+        "[cluster]\nname='x'\ninsecure=true\n[service.kv]\n[[node]]\nname='a'\ndata='a'\naddress="
+        "'" +
+            std::string{host} + ":7000'\n",
+        "x.toml", kv_schema);
+    ASSERT_TRUE(config) << config.error().text;
+    EXPECT_EQ(config->timing.heartbeat, understudy::timing::profile(profile)->heartbeat);
+    EXPECT_EQ(understudy::parse_shared_settings(config->shared_settings)->profile, profile);
+  }
 }
 
 TEST(Config, TimingKeysOverrideProfile) {

@@ -49,8 +49,9 @@ guard_hosts::~guard_hosts() {
 
 void guard_hosts::write_config(const guard_options& options) {
   std::ofstream file{config_};
-  file << "[cluster]\nname = \"test\"\ninsecure = true\n\n[vip]\naddresses = [\"" << address
-       << "/24\"]\n"
+  file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[vip]\naddresses = "
+          "[\""
+       << address << "/24\"]\n"
        << options.vip << "\n"
        << options.extra_tables << "\n";
   int number = 0;

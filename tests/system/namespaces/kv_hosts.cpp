@@ -18,7 +18,7 @@ kv_hosts::kv_hosts(const std::string& interface, const std::string& replication)
   directory_ = ::mkdtemp(name.data());
   config_ = directory_ + "/kv.toml";
   std::ofstream file{config_};
-  file << "[cluster]\nname = \"test\"\ninsecure = true\n\n[service.kv]\n"
+  file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[service.kv]\n"
        << "failover = \"active-passive\"\nreplication = \"" << replication << "\"\n"
        << "addresses = [\"" << address << "/24\"]\ninterface = \"" << interface << "\"\n\n";
   int number = 0;

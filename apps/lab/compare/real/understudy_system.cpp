@@ -78,7 +78,7 @@ void understudy_system::configure(const std::string& directory,
   vip_ = {vip_address, nodes.front().client_address.port};
   config_path_ = directory + "/cluster.toml";
   std::ofstream out{config_path_};
-  out << "[cluster]\nname = \"compare\"\ninsecure = true\n\n"
+  out << "[cluster]\nname = \"compare\"\nprofile = \"local\"\ninsecure = true\n\n"
       << "[log]\nsegment_bytes = 262144\nsnapshot_bytes = 262144\nretain_bytes = 16777216\n\n"
       << "[service." << service_.name() << "]\nfailover = \""
       << (combo_.uses_vip() ? "active-passive" : "active-active") << "\"\nreplication = \""

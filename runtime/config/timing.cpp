@@ -20,12 +20,13 @@ std::optional<timing> timing::profile(std::string_view name) {
                   .leader_heartbeat = milliseconds{100},
                   .election_timeout_min = milliseconds{700},
                   .request_timeout = milliseconds{5000}};
+  // The election timeout is five round trips of 300 ms. docs/operate/networks.md has measurements.
   if (name == "wan")
-    return timing{.heartbeat = milliseconds{500},
-                  .heartbeat_timeout = milliseconds{6000},
+    return timing{.heartbeat = milliseconds{250},
+                  .heartbeat_timeout = milliseconds{3000},
                   .phi_threshold = 10,
-                  .leader_heartbeat = milliseconds{500},
-                  .election_timeout_min = milliseconds{3000},
+                  .leader_heartbeat = milliseconds{250},
+                  .election_timeout_min = milliseconds{1500},
                   .request_timeout = milliseconds{15000}};
   return std::nullopt;
 }

@@ -160,7 +160,11 @@ TEST(Findings, AWitnessThatHasLostAQuiescentLeaderWakesIt) {
 TEST(Findings, TheMetadataGroupMovesWithLongHeartbeats) {
   auto plan = plan_for("ab", {{"service.kv", {}},
                               {"cluster", {{"profile", "'wan'"}}},
-                              {"timing", {{"leader_heartbeat_ms", "1000"}}}});
+                              {"timing",
+                               {{"leader_heartbeat_ms", "1000"},
+                                {"election_timeout_min_ms", "3000"},
+                                {"heartbeat_ms", "500"},
+                                {"heartbeat_timeout_ms", "6000"}}}});
   plan.commands = {{1s, "remove", 0}};
   expect_no_finding(plan, 6);
 }

@@ -109,17 +109,17 @@ TEST(Config, UsesDefaultsForEmptyServiceTable) {
 
 TEST(Config, ParsesAcknowledgementAndDurability) {
   const auto acknowledged = [](const std::string& service) {
-    auto config =
-        understudy::parse_config("[cluster]\nname='x'\nprofile='wan'\n[service.kv]\n" + service +
-                                     "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
-                                 "x.toml", kv_schema);
+    auto config = understudy::parse_config(
+        "[cluster]\nname='x'\nprofile='wan'\n[timing]\nleader_heartbeat_ms=500\n[service.kv]\n" +
+            service + "[[node]]\nname='a'\naddress='127.0.0.1:7000'\ndata='a'\n",
+        "x.toml", kv_schema);
     return config ? config->services[0] : understudy::service_config{.name = config.error().text};
   };
   EXPECT_EQ(acknowledged("acknowledge='async'\n").acknowledge, understudy::acknowledgement::async);
   EXPECT_EQ(acknowledged("acknowledge='all'\n").acknowledge, understudy::acknowledgement::all);
   EXPECT_EQ(acknowledged("in_sync_lag_ms=1500\n").in_sync_lag, std::chrono::milliseconds{1500});
   EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000})
-      << "four leader heartbeats of the wan profile";
+      << "four leader heartbeats";
   EXPECT_EQ(acknowledged("").sync_interval, std::chrono::milliseconds{0});
   EXPECT_EQ(acknowledged("durability='interval'\n").sync_interval, std::chrono::milliseconds{100});
   EXPECT_EQ(acknowledged("durability='interval'\nsync_interval_ms=20\n").sync_interval,

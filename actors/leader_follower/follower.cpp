@@ -323,6 +323,9 @@ void follower_state::check_invariants(const replica_store& store) const {
 
 caf::behavior follower(follower_actor* self) {
   self->attach_log([self] { on_durable(self); });
+  watch_progress(*self, self->key(), "reads", [self] {
+    return self->is_ending() ? std::nullopt : self->state.reads.ready.progress();
+  });
   restore_salvaged_vote(self);
   election_timer::start(self);
   dispatch_table table{{

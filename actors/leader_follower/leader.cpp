@@ -317,6 +317,12 @@ caf::behavior leader(leader_actor* self) {
   auto& s = self->state;
   self->inspect_backlog("entries and replies of a leader",
                         [self] { return self->is_ending() || !self->state.pipeline.is_idle(); });
+  watch_progress(*self, self->key(), "requests", [self] {
+    return self->is_ending() ? std::nullopt : self->state.requests.progress();
+  });
+  watch_progress(*self, self->key(), "commits", [self] {
+    return self->is_ending() ? std::nullopt : self->state.pipeline.progress();
+  });
   self->attach_log([self, &s] {
     s.pipeline.flush();
     // Witnesses and priority-0 nodes receive entries only after the entries are durable.

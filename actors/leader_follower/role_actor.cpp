@@ -5,6 +5,7 @@
 #include "actors/leader_follower/recovery/frozen.hpp"
 #include "actors/replica/leader_tracker.hpp"
 #include "actors/replica/replica_position.hpp"
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
@@ -226,6 +227,8 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   publish_size();
   attach_loss_journal();
   store_->open_feed(shared_node(), *group_);
+  watch_progress(*this, key(), "log writes",
+                 [this] { return store_ ? write_progress_of(log()) : std::nullopt; });
   // Frames addressed to the supervisor are delivered directly to the role. Pass back the frames
   // that the supervisor handles.
   const auto pass_back = [this](const frame& f, const understudy::sender&) {

@@ -46,6 +46,8 @@ class leader final : public node_actor {
   caf::behavior make_behavior() override {
     inspect_backlog("writes that await a quorum", [this] { return !write_quorum_.empty(); });
     register_as(replica_key(group_.service.name(), group_.partition));
+    watch_progress(*this, key(), "requests", [this] { return requests_.progress(); });
+    watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
     core_.emplace(
         *this, group_,
         multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});

@@ -69,6 +69,8 @@ class coordinator final : public node_actor {
                     [this] { return !waiting_.empty() || !write_quorum_.empty(); });
     using from_type = const understudy::sender&;
     register_as(replica_key(group_.service.name(), group_.partition));
+    watch_progress(*this, key(), "read quorums", [this] { return waiting_.progress(now()); });
+    watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
     router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
     start_replica();
     dispatch_table table{router_->handlers()};

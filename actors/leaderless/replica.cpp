@@ -41,6 +41,8 @@ class replica final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(
         actor_key_of("storage/" + group_.name() + "/" + std::to_string(group_.partition.count)));
+    watch_progress(*this, replica_key(group_.service.name(), group_.partition), "requests",
+                   [this] { return requests_.progress(); });
     core_.emplace(
         *this, group_,
         multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});

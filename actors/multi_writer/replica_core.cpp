@@ -2,6 +2,7 @@
 
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/replica/replica_position.hpp"
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
@@ -139,6 +140,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
     log.mark_uninitialized();
   enter(replica_phase::catching_up);
+  watch_progress(self_, replica_key(group_.service.name(), group_.partition), "log writes",
+                 [this] { return write_progress_of(open_->data->log().changes()); });
   events_.on_opened();
   tick();
 }

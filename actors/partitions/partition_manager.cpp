@@ -4,6 +4,7 @@
 #include "actors/partitions/replica_directory.hpp"
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/partition_files.hpp"
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/mutants.hpp"
@@ -105,6 +106,7 @@ class partition_manager final : public supervisor {
     return {[this](const cluster_view& next) { adopt(next); },
             [this](const conditions_changed&) { wake_replicas(); },
             [this](const hold_replica& request) { hold(request); },
+            [this](const replica_stalled& report) { replace_stalled(report); },
             [this](const watch_view& request) { add_watcher(request.watcher); }};
   }
 
@@ -205,6 +207,25 @@ class partition_manager final : public supervisor {
     if (wanted != *partition.started && !waits && !is_held) restart_child(index);
     update_directory(index);
     return wanted == *partition.started;
+  }
+
+  /// The backoff starts at about one election timeout. A replica needs a whole
+  /// stall timeout to stall again, so a streak of stalls ends only after several such timeouts.
+  void replace_stalled(const replica_stalled& report) {
+    const auto found = std::ranges::find(partitions_, report.replica, [](const auto& each) {
+      return replica_key(each.definition->name(), each.id);
+    });
+    if (found == partitions_.end()) return;
+    node().ports.log->write(
+        severity::error, "replica_stalled",
+        {{"service", group_name(found->definition->name(), found->id)}, {"work", report.work}});
+    const auto& timeouts = node().timing;
+    replace_child(
+        static_cast<std::size_t>(found - partitions_.begin()),
+        "the replica has finished none of its " + report.work + " within stall_timeout_ms",
+        {.window = 10 * timeouts.stall_timeout,
+         .backoff_min = 2 * timeouts.election_timeout_min,
+         .backoff_max = timeouts.stall_timeout});
   }
 
   void hold(const hold_replica& request) {

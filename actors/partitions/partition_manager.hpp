@@ -2,7 +2,7 @@
 /// The partition manager: the supervisor that runs one actor for each partition of each service.
 /// That actor is a replica while the partition's assignment involves the node, and otherwise a
 /// proxy (partition_proxy.hpp) or a leaderless coordinator without a replica. The manager restarts
-/// a failed replica from disk, with backoff.
+/// a failed or stalled replica (progress_watch.hpp) from disk, with backoff.
 ///
 /// When a newer view arrives, the manager publishes the view, and sends `view_changed` to the
 /// actors whose assignment has changed, or to all actors if the nodes have changed. The manager

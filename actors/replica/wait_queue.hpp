@@ -6,6 +6,7 @@
 /// deadlines. A batch that is ready overtakes older batches that still wait. For backpressure, the
 /// queue counts the bytes of its batches.
 
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/node/memory_account.hpp"
 #include "runtime/ports/clock.hpp"
 
@@ -50,6 +51,13 @@ class wait_queue {
   }
 
   bool empty() const { return waiting_.empty(); }
+  /// Returns the mark of the overdue batches, which no longer wait for their condition.
+  progress_mark progress(time_point now) const {
+    for (const auto& each : waiting_)
+      if (now >= each.deadline)
+        return static_cast<std::uint64_t>(each.deadline.time_since_epoch().count());
+    return std::nullopt;
+  }
 
  private:
   struct entry {

@@ -64,6 +64,7 @@ void stateless_worker::on_exit() {
 
 caf::behavior stateless_worker::make_behavior() {
   register_as(replica_key(service_.name()));
+  watch_progress(*this, key(), "requests", [this] { return requests_.progress(); });
   start_periodic_tasks(
       *this, requests_, service_, service_.name(), [this](const service::periodic_task& periodic) {
         no_records records{node().cluster_time_ms()};

@@ -101,6 +101,18 @@ void supervisor::restart_child(std::size_t index) {
   if (!shutting_down_ && children_[index].state == phase::running) drain(index);
 }
 
+void supervisor::replace_child(std::size_t index, const std::string& reason,
+                               const restart_policy& policy) {
+  auto& entry = children_[index];
+  if (shutting_down_ || entry.state != phase::running) return;
+  const auto attempt = entry.streak.record_failure(policy, entry.started_at, now());
+  entry.replacement_delay = supervision::backoff(policy, attempt, node().ports.random->next());
+  log_restart(entry, make_error(caf::sec::runtime_error, reason), attempt,
+              *entry.replacement_delay);
+  entry.state = phase::stopping;
+  kill_now(entry.actor);
+}
+
 // -- Handling terminated children
 
 void supervisor::on_down(const caf::down_msg& down) {
@@ -116,6 +128,7 @@ void supervisor::on_down(const caf::down_msg& down) {
 void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
+  const auto delay = std::exchange(entry.replacement_delay, std::nullopt);
   if (index >= stop_from_) {  // The supervisor was stopping this child anyway.
     entry.state =
         shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;
@@ -124,7 +137,7 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   const bool restarts_on_request = entry.spec.restart == restart::managed && is_clean_exit(reason);
   if (entry.state == phase::stopping || restarts_on_request) {
     entry.state = phase::waiting;
-    return (void)start(index);
+    return delay ? restart_one(index, *delay) : (void)start(index);
   }
   if (supervision::should_restart(entry.spec.restart, is_clean_exit(reason)))
     return on_child_failed(index, reason);

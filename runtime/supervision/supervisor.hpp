@@ -30,6 +30,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -86,6 +87,9 @@ class supervisor : public node_actor {
   /// Stops a running child gracefully, and then calls the child's factory again, without a backoff.
   /// Requires the strategy one_for_one.
   void restart_child(std::size_t index);
+  /// Kills a running child that no longer works, and starts the child again after the backoff of
+  /// `policy`. Never escalates. Requires the strategy one_for_one.
+  void replace_child(std::size_t index, const std::string& reason, const restart_policy& policy);
   /// Returns the child's actor, or null if the child is not running.
   const caf::actor& child_actor(std::size_t index) const { return children_[index].actor; }
 
@@ -100,6 +104,7 @@ class supervisor : public node_actor {
     /// change can be ignored.
     std::uint64_t generation = 0;
     supervision::failure_streak streak;
+    std::optional<duration> replacement_delay;  ///< Set while replace_child() awaits the exit.
   };
 
   // Starting children.

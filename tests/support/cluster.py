@@ -96,7 +96,9 @@ class Cluster:
         if error:
             for node in self.ports:
                 print(f"-- {node}\n{self.output(node)[-4000:]}")
+        stalls = [line for node in self.ports for line in self.output(node).splitlines() if "replica_stalled" in line]
         self.temporary.cleanup()
+        assert not stalls, stalls
 
     def _locations(self, node):
         for key, ports in (("address", self.link_ports), ("admin", self.ports), ("redis", self.redis_ports)):

@@ -134,6 +134,13 @@ process_cluster::command_result process_cluster::command(const std::string& node
 process_cluster::~process_cluster() {
   while (!pids_.empty()) kill_hard(pids_.begin()->first);
   std::error_code ignored;
+  // The replacement of a stalled replica must not hide the bug from a test or a benchmark.
+  for (const auto& each : std::filesystem::directory_iterator{directory_, ignored})
+    if (each.path().extension() == ".log" &&
+        read_file(each.path()).find("replica_stalled") != std::string::npos) {
+      std::fprintf(stderr, "a replica has stalled: see %s\n", each.path().c_str());
+      std::abort();
+    }
   std::filesystem::remove_all(directory_, ignored);
 }
 

@@ -213,12 +213,16 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   schedule_flush();
 }
 
+reply_watermarks commit_pipeline::watermarks() const {
+  return {self_->log().last_index(), self_->log().durable_index(), self_->store().commit,
+          in_sync::min_match(self_), self_->state.rounds.confirmed()};
+}
+
 void commit_pipeline::release_replies() {
   if (replies_.empty()) return;
   const auto commit = self_->store().commit;
-  const reply_watermarks watermarks{self_->log().last_index(), self_->log().durable_index(), commit,
-                                    in_sync::min_match(self_), self_->state.rounds.confirmed()};
-  replies_.release(watermarks, [&](const pending_reply& reply) {
+  replies_.release(watermarks(), [&](const pending_reply& reply) {
+    ++released_reply_count_;
     if (reply.index > commit) coverage_mark(coverage_point::replied_before_commit);
     send_pending_reply(self_, reply);
   });
@@ -245,6 +249,14 @@ batch_limits commit_pipeline::current_limits() const {
           .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
           .members = &self_->configuration(),
           .last_timely_index = {log.last_index().value - backlog_.size() + backlog_entries_max_}};
+}
+
+progress_mark commit_pipeline::progress() const {
+  const auto reached = watermarks();
+  const bool can_append =
+      !self_->state.batch->empty() && backlog_.empty() && reached.durable == reached.written;
+  if (can_append || replicator::committable_index(self_)) return reached.commit.value;
+  return replies_.has_ready(reached) ? progress_mark{released_reply_count_} : std::nullopt;
 }
 
 bool commit_pipeline::is_idle() const {

@@ -19,6 +19,7 @@
 #include "actors/leader_follower/replication/commit_rules.hpp"
 #include "actors/leader_follower/requests/request_batch.hpp"
 #include "actors/leader_follower/roles.hpp"
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/node/memory_account.hpp"
 
 namespace understudy::raft {
@@ -66,6 +67,8 @@ class commit_pipeline {
   void count_memory();
   /// Returns true if no request waits to be appended, confirmed or answered.
   bool is_idle() const;
+  /// Returns the mark of the appends, commits and replies that wait for neither a disk nor a peer.
+  progress_mark progress() const;
 
  private:
   /// The group commit state, which determines when the leader stops collecting requests and appends
@@ -94,6 +97,7 @@ class commit_pipeline {
   bool can_append_batch();
   bool defer_for_group_commit();
   void release_entries_if_due();
+  reply_watermarks watermarks() const;
 
   leader_actor* self_;
   flush_state flush_;
@@ -104,6 +108,7 @@ class commit_pipeline {
   memory_claim memory_;
   reply_queue replies_;
   std::uint64_t backlog_entries_max_ = UINT32_MAX;  ///< As many as can be committed in time.
+  std::uint64_t released_reply_count_ = 0;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
   bool heartbeat_requested_ = false;
 };

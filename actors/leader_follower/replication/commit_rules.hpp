@@ -96,6 +96,12 @@ class reply_queue {
   bool has_async_waiters() const {
     return !queues_[static_cast<std::size_t>(acknowledgement::async)].empty();
   }
+  /// Returns true if release() would send a reply.
+  bool has_ready(const reply_watermarks& watermarks) const {
+    for (const auto& queue : queues_)
+      if (!queue.empty() && can_release(queue.front(), watermarks)) return true;
+    return false;
+  }
   /// Removes each reply that is ready and passes the reply to send(reply).
   template <class Send>
   void release(const reply_watermarks& watermarks, Send&& send) {

@@ -31,6 +31,7 @@ class write_quorum {
   void release(const replication_progress& progress, time_point now);
 
   bool empty() const { return pending_.empty(); }
+  progress_mark progress(time_point now) const { return pending_.progress(now); }
   /// Returns the total size of all replies that have left the queue. The executor compares this
   /// counter with the size of the replies that it has produced, for backpressure.
   std::uint64_t released_bytes() const { return released_bytes_; }

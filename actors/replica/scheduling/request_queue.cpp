@@ -39,6 +39,10 @@ void request_queue::clear() {
   actor_ = nullptr;
 }
 
+progress_mark request_queue::progress() const {
+  return scheduler_ ? scheduler_->progress(*this) : std::nullopt;
+}
+
 void cancel_waiting_requests(const node_context& node, node_id origin, std::uint64_t caller) {
   if (node.scheduler && caller != 0)
     node.scheduler->cancel(origin, caller, node.ports.clock->now());

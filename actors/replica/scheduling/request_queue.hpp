@@ -2,6 +2,7 @@
 /// One actor's access to the request_scheduler of its node. An actor that executes client requests
 /// owns a request_queue, and passes each SubmitBatch through it.
 
+#include "actors/replica/scheduling/progress_watch.hpp"
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 
@@ -36,6 +37,9 @@ class request_queue {
   void flush();
   /// Drops the waiting requests without a reply. Happens by itself when the actor terminates.
   void clear();
+  /// Returns the mark of the waiting requests. The turn of any replica counts as progress, because
+  /// waiting behind other work is overload.
+  progress_mark progress() const;
 
  private:
   request_scheduler& attach(node_actor& self);

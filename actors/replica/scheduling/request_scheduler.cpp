@@ -436,6 +436,13 @@ void request_scheduler::remove(request_queue& owner) {
   schedule_turn();
 }
 
+progress_mark request_scheduler::progress(const request_queue& owner) const {
+  for (const auto& [key, batch] : batches_)
+    if (batch->owner == &owner && batch->waiting_count > 0)
+      return static_cast<std::uint64_t>(debt_at_.time_since_epoch().count());
+  return std::nullopt;
+}
+
 /// Removes and returns the matching runs of all queues.
 std::vector<request_run> request_scheduler::extract_if(
     const std::function<bool(const request_run&)>& matches) {

@@ -61,6 +61,7 @@ class request_scheduler {
   void submit(request_queue& owner, std::function<void()> work);
   void flush(request_queue& owner);
   void remove(request_queue& owner);
+  progress_mark progress(const request_queue& owner) const;
   /// See cancel_waiting_requests().
   void cancel(node_id origin, std::uint64_t caller, time_point now);
 

@@ -67,6 +67,10 @@ class log_port final : public log_sink {
     // Fail the run, because the supervisor would otherwise restart the actor and hide the bug.
     if (message == "actor_failed" && text.find(": ensure(") != std::string::npos)
       world.report_violation(incarnation_->name + ": " + text);
+    // No fault of a disk, a link or a process explains a stalled replica. A test that stalls a
+    // replica on purpose names the work "injected".
+    if (message == "replica_stalled" && !text.ends_with("work=injected"))
+      world.report_violation(incarnation_->name + ": " + text);
     world.log(*incarnation_, level, std::move(text));
   }
 

@@ -34,6 +34,8 @@ struct NodeStatus {
   notices @20 :List(Notice);
   receiversDigest @21 :Text $Json.name("receivers_digest");
   # Equal on the nodes whose programs have the same entity types, effects and handlers.
+  recentlyHeard @22 :List(Text) $Json.name("recently_heard");
+  # The suspected peers whose silence is too short to tell a lost node from a link that comes and goes.
 
   struct Notice {
     # A condition that only this node knows of, such as a stuck move on the controller.

@@ -345,7 +345,7 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
   }
   auto elapsed = target.last_contact ? time - *target.last_contact : silence;
   auto ms = std::chrono::duration_cast<milliseconds>(elapsed).count();
-  set_state(target, node_state::suspected, "sent no heartbeat for " + std::to_string(ms) + " ms");
+  set_state(target, node_state::suspected, silence_reason + std::to_string(ms) + " ms");
 }
 
 void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incarnation) {

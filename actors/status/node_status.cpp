@@ -42,6 +42,20 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view
   }
 }
 
+/// On a link that drops large packets, heartbeats stop behind the first large frame, and resume on
+/// the next connection. The kernel gives up a connection after 2.5 heartbeat timeouts.
+void add_recently_heard(message::NodeStatus::Builder out, const node_context& node,
+                        const node_snapshot& view) {
+  constexpr std::chrono::seconds redial_time{2};
+  const auto since = view.now - 3 * node.timing.heartbeat_timeout - redial_time;
+  std::vector<std::string> names;
+  for (const auto& each : view.peers)
+    if (each.reason.starts_with(silence_reason) && each.last_contact && *each.last_contact > since)
+      names.push_back(each.name);
+  if (!names.empty())
+    write_names(names, out.initRecentlyHeard(static_cast<unsigned>(names.size())));
+}
+
 void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_context& node) {
   const auto now = node.ports.clock->wall_ms() / 1000;
   const auto expires_at = node.certificates->current()->validity().not_after;
@@ -114,6 +128,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     fill_peer(nodes[i], view, peers[i], node);
     nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
   }
+  add_recently_heard(status, node, view);
   fill_services(status, view, services, node.name, per_partition);
   if (node.certificates) fill_certificate(status.initCertificate(), node);
   if (const auto settings = node.settings ? node.settings->current() : nullptr;

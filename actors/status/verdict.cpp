@@ -62,6 +62,34 @@ std::string recover_command(const cluster_health& health) {
                          : fmt::format("the command recover --lost {}", fmt::join(missing, ","));
 }
 
+/// Replaces each advice of recover_command() while a node that the command would give up is still
+/// heard from. A recovery discards the writes that only such a node has.
+void withhold_recovery(const cluster_health& health, std::vector<finding>& found) {
+  std::set<std::string> heard;
+  for (const auto& node : health.nodes)
+    for (const auto name : node.status.value_or(message::NodeStatus::Reader{}).getRecentlyHeard())
+      heard.insert(name.cStr());
+  const auto names = names_where(health, [&](std::size_t i) {
+    return health.nodes[i].presence == node_presence::unreachable &&
+           heard.contains(health.nodes[i].name);
+  });
+  if (names.empty()) return;
+  const auto command = recover_command(health);
+  for (auto& each : found)
+    if (each.next_step.ends_with(command))
+      each.next_step = start_text(names, names.size()) +
+                       "; heartbeats arrived moments ago, so check for packet loss and a wrong MTU";
+}
+
+/// Returns true if all voters of the Raft group `group` run with their data, so that only the
+/// network or the timeouts can prevent an election.
+bool has_all_voters(const partition_health& group) {
+  return group.serving >= group.voters &&
+         std::ranges::none_of(group.replicas, [](const replica_health& each) {
+           return each.is_behind || each.is_moving;
+         });
+}
+
 /// Explains why a Raft group whose nodes mostly run cannot commit, or returns nullopt.
 std::optional<finding> explain_commit_failure(const cluster_health& health,
                                               const partition_health& partition,
@@ -254,8 +282,10 @@ void add_metadata_findings(const cluster_health& health, std::vector<finding>& f
   };
   if (std::ranges::any_of(health.nodes, is_starting_or_unknown)) return;
   found.push_back({health_level::degraded, "the metadata group has no leader; joins and moves wait",
-                   "wait a few seconds; if a majority of the group has lost its disks, use the "
-                   "command recover"});
+                   has_all_voters(group.group)
+                       ? wait_advice
+                       : "wait a few seconds; if a majority of the group has lost its disks, use " +
+                             recover_command(health)});
 }
 
 void add_split_brains(const cluster_health& health, std::vector<finding>& found) {
@@ -483,6 +513,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
   add_notices(health, true, found);
   add_entity_findings(health, true, found);
+  withhold_recovery(health, found);
   found.resize(std::min(found.size(), findings_max));
   for (auto& each : found)
     for (auto* text : {&each.reason, &each.next_step})

@@ -34,6 +34,8 @@ enum class node_state : unsigned char {
 };
 /// Returns the name of `state` for status output and log messages.
 std::string to_string(node_state state);
+/// @internal Starts the reason of a suspicion that rests only on silence.
+inline constexpr const char* silence_reason = "sent no heartbeat for ";
 
 /// Sent by the heartbeat monitor to each watcher when the state of a node changes.
 struct node_status_changed {

@@ -142,6 +142,27 @@ TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {
   EXPECT_THAT(verdict(), HasSubstr("read the events"));
 }
 
+TEST_F(Verdict, AdvisesNoRecoveryForANodeThatIsStillHeardFrom) {
+  auto status = report("c", "c", raft("candidate", ""));
+  EXPECT_THAT(verdict(), HasSubstr("recover --lost a,b"));
+  status.initRecentlyHeard(1).set(0, "a");
+  EXPECT_THAT(verdict(), HasSubstr("MTU"));
+  EXPECT_THAT(verdict(), testing::Not(HasSubstr("recover")));
+}
+
+TEST_F(Verdict, AdvisesNoRecoveryIfIntactNodesElectNoLeader) {
+  use_view_of("abc");
+  view.placements["_metadata"].partitions = {{.replicas = ids("abc")}};
+  for (const auto* node : {"a", "b", "c"}) {
+    auto status = report(node, "abc", raft("candidate", ""));
+    status.setUptimeMillis(30'000);
+    status.setMetadata(status.getServices()[0].asReader());
+  }
+  const auto found = findings_of(health());
+  EXPECT_THAT(found.back().reason, HasSubstr("the metadata group has no leader"));
+  for (const auto& each : found) EXPECT_THAT(each.next_step, testing::Not(HasSubstr("recover")));
+}
+
 TEST_F(Verdict, CountsNoLinkToAReplicaThatHasLostItsData) {
   kv().replication = replication_pattern::leaderless;
   report("a", "ac", replica("replica", "a"));

@@ -36,6 +36,14 @@ struct NodeStatus {
   # Equal on the nodes whose programs have the same entity types, effects and handlers.
   recentlyHeard @22 :List(Text) $Json.name("recently_heard");
   # The suspected peers whose silence is too short to tell a lost node from a link that comes and goes.
+  failing @23 :List(FailingGroup);  # Absent if no request through this node has failed lately.
+
+  struct FailingGroup {
+    name @0 :Text;           # The service, with the partition if there are several.
+    error @1 :Text;          # The last error. Only the first groups of the list have one.
+    lacksRoom @2 :Bool $Json.name("lacks_room");  # True if that error is a refusal for lack of room.
+    unserved @3 :Bool;       # True if the writes keep failing without any response.
+  }
 
   struct Notice {
     # A condition that only this node knows of, such as a stuck move on the controller.

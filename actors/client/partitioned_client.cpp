@@ -93,6 +93,7 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
   auto& found = it->second;
   if (!inserted) return found;
   auto settings = options_;
+  settings.partition = {partition, partitions_};
   if (settings.target.is_none())
     settings.target = replica_key(settings.service, {partition, partitions_});
   partition_by_replica_.emplace(settings.target, partition);
@@ -171,6 +172,8 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
   next_sequence_.value += count;
   const auto sequence_at = [first](std::size_t i) { return request_sequence{first.value + i}; };
   if (pending_count_ + count > options_.pending_max) {
+    node_->failures->record_failure(options_.service, "too many requests wait for an outcome",
+                                    /*lacks_room=*/true, node_->ports.clock->now());
     for (std::size_t i = 0; i < count; ++i)
       reject(sequence_at(i), message::Reason::OVERLOADED, "too many requests wait for an outcome");
     return first;

@@ -7,6 +7,7 @@
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -29,18 +30,33 @@ bool needs_new_authorization(const node_context& node, const pending_batch& batc
          (batch.read_only || !batch.attempts.any_in_doubt());
 }
 
-/// Degrades the verdict for one request timeout if `result` refuses a write for lack of room. The
-/// measured usage does not show every refusal: it swings around the limit, and a large write needs
-/// more room than a small one.
-void report_lack_of_room(const node_context& node, const outcome& result) {
-  using message::Reason;
-  if (result.reason != Reason::OUT_OF_MEMORY && result.reason != Reason::DISK_FULL) return;
-  node.notices->replace(
-      "refused writes",
-      {{.reason = node.name + " has just refused a write: " + result.text,
-        .next_step =
-            "delete records or add nodes; `pending list` shows a runaway chain of messages",
-        .expires_at = node.ports.clock->now() + node.timing.request_timeout}});
+/// Returns true if `batch` may have failed for `reason` only because of its own levels or session
+/// token. Such a failure says nothing about the requests of other clients.
+bool has_own_demands(const pending_batch& batch, message::Reason reason) {
+  opened_frame opened{batch.encoded};
+  const auto header = opened.body<message::SubmitBatch>();
+  return header.getAcknowledge() != message::Acknowledge::SERVICE || header.getExplicitReads() ||
+         header.getReads() != message::ReadMode::LEADER ||
+         (reason == message::Reason::UNREACHABLE && header.getMinVector().size() > 0);
+}
+
+/// Passes the outcome of a request of `batch` to the node's request_failures. Only writes decide
+/// whether a group serves, because reads still succeed on a disk that hangs.
+void report_outcome(const node_context& node, const std::string& group, const pending_batch& batch,
+                    const outcome& result) {
+  using enum message::Reason;
+  const auto reason = result.reason;
+  const bool lacks_room = reason == OUT_OF_MEMORY || reason == DISK_FULL || reason == OVERLOADED;
+  const bool is_silent = reason == TIMED_OUT || reason == NO_LEADER || reason == UNREACHABLE;
+  if (!is_silent && !batch.read_only) node.failures->record_response(group);
+  // The metadata group and a restore have findings of their own.
+  if (!(is_silent || lacks_room) || group == metadata_group_name ||
+      result.text == unfinished_restore_reason || result.text == rights_withdrawn_text)
+    return;
+  const auto now = node.ports.clock->now();
+  node.failures->record_failure(group, result.text, lacks_room, now);
+  if (is_silent && !batch.read_only && !has_own_demands(batch, reason))
+    node.failures->record_silence(group, now, node.timing.request_timeout);
 }
 
 outcome reply_outcome(outcome_kind kind, message::ReplyBatch::Reader replies,
@@ -122,6 +138,8 @@ request_sequence service_client::submit(
     std::size_t words_hint, const submit_options& batch_options) {
   const auto first = batches_.reserve(count);
   if (batches_.request_count() + count > options_.pending_max) {
+    channel_.node().failures->record_failure(group_, "too many requests wait for an outcome",
+                                             /*lacks_room=*/true, channel_.now());
     for (std::size_t i = 0; i < count; ++i)
       on_outcome_({first.value + i},
                   failure_outcome(outcome_kind::rejected, message::Reason::OVERLOADED,
@@ -282,6 +300,8 @@ void service_client::on_reply_frame(const frame& replies, const sender& from) {
     if (auto* batch = batches_.find({sequence});
         batch && batch->session.value == header.getSession())
       batch->attempts.postpone_retry(channel_.now());
+  // Requests that wait for their turn show overload, which must not make the node unready.
+  if (header.hasWaiting()) channel_.node().failures->record_response(group_);
   if (header.getAcksRequired() == 0) return on_replies(header, from);
   coordinator_.hold(replies, header);
   release_acknowledged();
@@ -346,8 +366,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
 
 void service_client::complete(pending_batch& batch, request_sequence request,
                               const outcome& result) {
+  report_outcome(channel_.node(), group_, batch, result);
   batches_.complete(batch, request);
-  report_lack_of_room(channel_.node(), result);
   on_outcome_(request, result);
 }
 

@@ -70,6 +70,8 @@ class service_client : public std::enable_shared_from_this<service_client> {
     bool final_rejections = false;
     /// The default acknowledgement level of this client. nullopt selects the service's level.
     std::optional<acknowledgement> acknowledge = {};
+    /// The partition under whose name the status reports failed requests.
+    partition_id partition = {};
   };
   /// Receives the sequence number and the outcome of a request. Runs once per request, in any
   /// order, in the context of the actor that owns the client. The callback may call `submit`.
@@ -134,6 +136,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   client_channel channel_;
   caf::actor host_;
   options options_;
+  std::string group_ = group_name(options_.service, options_.partition);
   outcome_callback on_outcome_;
   client_session session_;
   pending_batches batches_;

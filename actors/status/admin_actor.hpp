@@ -52,6 +52,8 @@ struct node_snapshot {
   std::uint64_t first_view_version = 0;  ///< See view_cell::first_version().
   /// For each node, the running nodes that do not hear it. Empty unless a link is cut.
   std::map<node_id, std::vector<node_id>> deaf_to = {};
+  /// The unserved partitions (request_failures.hpp). Omits singletons, which /readyz ignores.
+  std::vector<std::string> unserved = {};
 };
 
 /// Requests a snapshot of the node's status.

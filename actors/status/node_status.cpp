@@ -107,6 +107,18 @@ void add_notices_of(message::NodeStatus::Builder out, const node_context& node) 
   }
 }
 
+void add_failing_groups(message::NodeStatus::Builder out, const node_context& node) {
+  constexpr unsigned errors_max = 8;  // Thousands of partitions may fail for the same reason.
+  const auto groups = node.failures->current(node.ports.clock->now(), node.timing.request_timeout);
+  if (groups.empty()) return;
+  for (unsigned i = 0; auto each : out.initFailing(static_cast<unsigned>(groups.size()))) {
+    each.setName(groups[i].group);
+    if (i < errors_max) each.setError(groups[i].error);
+    each.setLacksRoom(groups[i].lacks_room);
+    each.setUnserved(groups[i++].is_unserved);
+  }
+}
+
 }  // namespace
 
 void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
@@ -139,6 +151,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   }
   if (per_partition && view.metadata) add_metadata(status, *view.metadata);
   add_notices_of(status, node);
+  add_failing_groups(status, node);
   add_entity_status(node, status, per_partition);
   add_resource_status(node, status);
 }

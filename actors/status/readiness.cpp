@@ -155,6 +155,17 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
 
 }  // namespace
 
+std::string unserved_reason(const node_snapshot& view,
+                            const std::vector<reported_service>& services) {
+  for (const auto& group : view.unserved) {
+    const auto service = group.substr(0, group.find('/'));
+    if (std::ranges::count(services, service, &reported_service::name) > 0 &&
+        !view.cluster->is_missing_somewhere(service))
+      return group + ": the writes through this node get no response";
+  }
+  return {};
+}
+
 std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services) {
   for (const auto& service : services) {
@@ -207,6 +218,7 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
     for (const auto layout = layout_of(node.settings->started());
          const auto& each : layout.services)
       if (reason.empty()) reason = cut_link_reason(view, each);
+  if (reason.empty()) reason = unserved_reason(view, services);
   if (const auto users = node.current_users(); reason.empty() && users && users->is_pending())
     reason = users_pending_text;
   return reason;

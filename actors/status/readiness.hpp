@@ -20,6 +20,10 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
 std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services);
 
+/// Names a partition of `services` whose writes through this node get no response, if there is one.
+std::string unserved_reason(const node_snapshot& view,
+                            const std::vector<reported_service>& services);
+
 /// Returns the reason why a restarted node waits for its replica of the metadata group, or an empty
 /// string. The wait lets a rolling restart keep the group's majority. A node does not wait for a
 /// group that has no majority, cannot commit, or elects no leader within 15 s.

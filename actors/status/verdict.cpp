@@ -464,6 +464,44 @@ void add_notices(const cluster_health& health, bool warnings, std::vector<findin
                          each.getReason(), each.getNextStep()});
 }
 
+/// Reports one failed request of each node.
+void add_failed_requests(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& node : health.nodes) {
+    if (!node.status || node.status->getFailing().size() == 0) continue;
+    const auto first = node.status->getFailing()[0];
+    found.push_back(
+        {health_level::degraded,
+         fmt::format("a request to {} through {} has just {}: {}", first.getName().cStr(),
+                     node.name, first.getLacksRoom() ? "been refused" : "failed",
+                     first.getError().cStr()),
+         first.getLacksRoom() ? "reduce the load, delete records or add nodes; `pending list` "
+                                "shows a runaway chain of messages"
+                              : "check the disks, the network and the load of the nodes"});
+  }
+}
+
+/// Makes the verdict unavailable if a partition is unserved at every reporting node, although its
+/// replicas seem to work. Takes the advice of the first finding, which may know the cause.
+void add_unserved_partition(const cluster_health& health, std::vector<finding>& found) {
+  if (found.empty() || found.front().level == health_level::unavailable) return;
+  std::size_t reporters = 0;
+  std::map<std::string, std::size_t> counts;
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    ++reporters;
+    for (const auto each : node.status->getFailing())
+      if (each.getUnserved()) ++counts[each.getName().cStr()];
+  }
+  for (const auto& [group, count] : counts) {
+    if (count < reporters) continue;
+    found.insert(found.begin(),
+                 finding{health_level::unavailable,
+                         "the writes to " + group + " get no response through any node",
+                         found.front().next_step});
+    return;
+  }
+}
+
 finding healthy_finding(const cluster_health& health) {
   const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
   return {health_level::healthy,
@@ -509,6 +547,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
       found.push_back({health_level::degraded,
                        "node " + node.name + " sends heartbeats, but does not report its status",
                        "check the load of " + node.name + " and the network to " + node.name});
+  add_failed_requests(health, found);
+  add_unserved_partition(health, found);
   // A drained node may be stopped, so the dial errors only add the causes.
   found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
   add_notices(health, true, found);

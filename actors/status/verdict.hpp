@@ -4,9 +4,9 @@
 ///
 /// A cluster is unavailable if some partition cannot serve a request with the service's default
 /// levels, or if no node holds a singleton or a virtual address. A cluster is degraded if all
-/// partitions serve, but a node, a replica or the metadata group needs attention. A move in
-/// progress is healthy, unless it is stuck. A *warning* is a further finding of the level
-/// `healthy`.
+/// partitions serve, but a request has just failed, or a node, a replica or the metadata group
+/// needs attention. A move in progress is healthy, unless it is stuck. A *warning* is a further
+/// finding of the level `healthy`.
 
 #include "actors/status/cluster_health.hpp"
 

@@ -17,6 +17,7 @@
 #include "runtime/node/inspection.hpp"
 #include "runtime/node/leader_table.hpp"
 #include "runtime/node/notice_board.hpp"
+#include "runtime/node/request_failures.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/ports/ports.hpp"
 
@@ -69,6 +70,8 @@ struct node_context {
   std::shared_ptr<link_table> links = std::make_shared<link_table>();
   /// The conditions that the node's actors add to its status.
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
+  /// The recent failures of the requests that entered at this node.
+  std::shared_ptr<request_failures> failures = std::make_shared<request_failures>();
   /// This node's estimates of the other nodes' wall clocks.
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
   /// Lets the simulator check the invariants of running replicas. Null in a live node.

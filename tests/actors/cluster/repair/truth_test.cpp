@@ -232,6 +232,38 @@ TEST_P(Truth, TheDeathOfANodeMakesNoOtherNodeUnready) {
     for (const auto* name : {"b", "c", "d"}) ASSERT_EQ(run.console.unready_reason(name), "") << i;
 }
 
+TEST_P(Truth, TheSignalsFollowTheResponsesWhileAllDisksHang) {
+  operated_cluster run{options_for(GetParam(), 3, 1)};
+  for (const auto& name : run.world.nodes()) run.node(name).disk().hang();
+  run.add_to_all("a", 1);
+  EXPECT_THAT(run.console.status(), HasSubstr("a request to courier through a has just failed"));
+  for (int i = 0; i < 15; ++i, run.world.run_for(1s))
+    for (const auto& name : run.world.nodes())
+      (void)run.client(name).call<courier::Add>(ref<courier::sink>{"0"},
+                                                [](auto add) { add.setAmount(1); });
+  EXPECT_THAT(run.console.status(), StartsWith("unavailable"));
+  EXPECT_NE(run.console.unready_reason("a"), "");
+  for (const auto& name : run.world.nodes()) run.node(name).disk().unhang();
+  EXPECT_EQ(run.await_healthy(), "");
+  EXPECT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+}
+
+TEST(RequestFailures, LeaveAGroupUnservedOnlyAfterASeriesWithoutAResponse) {
+  request_failures failures;
+  const auto is_unserved_after_failure = [&](duration at) {
+    failures.record_failure("kv", "timed out", false, time_point{at});
+    failures.record_silence("kv", time_point{at}, 5s);
+    return failures.current(time_point{at}, 5s).at(0).is_unserved;
+  };
+  EXPECT_FALSE(is_unserved_after_failure(0s));
+  EXPECT_TRUE(failures.current(time_point{5s}, 5s).empty());
+  EXPECT_TRUE(is_unserved_after_failure(6s));
+  EXPECT_TRUE(failures.current(time_point{16s}, 5s).empty());
+  EXPECT_FALSE(is_unserved_after_failure(60s));
+  failures.record_response("kv");
+  EXPECT_FALSE(is_unserved_after_failure(66s));
+}
+
 TEST_P(Truth, TheSignalsAreTrueAndTheirAdviceLeadsToAHealthyCluster) {
   for_each_seed(1, test::soak_seeds(100), [](std::uint64_t seed) {
     trial t{GetParam(), seed};

@@ -64,6 +64,14 @@ TEST(Findings, ARetryWhoseKeyIsForgottenIsNotExecutedAgain) {
   expect_no_finding(plan, 1);
 }
 
+TEST(Findings, TheSignalsAreTrueWhileADiskHangs) {
+  auto plan = plan_for("abc", {{"service.shop", {{"replication", "'leaderless'"}}}});
+  plan.requests = 0;
+  plan.work = {"tallies"};
+  plan.faults = {{1s, lasting, fault_kind::hang_disk, {"a"}}};
+  expect_no_finding(plan, 1);
+}
+
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};

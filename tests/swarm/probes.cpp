@@ -12,11 +12,13 @@ namespace {
 struct probe_result {
   std::string node;
   std::string group;
-  std::string error;  ///< Empty if the request is done.
+  std::string error;        ///< Empty if the request is done.
+  bool was_served = false;  ///< True if the same probe was served in the round before.
 
   /// A rejection for lack of room is a response: reads and deletes still work.
   bool is_served() const {
-    return error.empty() || error.find("space") != error.npos || error.find("memory") != error.npos;
+    return was_served || error.empty() || error.find("space") != error.npos ||
+           error.find("memory") != error.npos;
   }
   std::string describe() const { return fmt::format("{} through {}: {}", group, node, error); }
 };
@@ -58,6 +60,20 @@ std::deque<probe_result> probe_all(deployment& cluster) {
   (void)cluster.world().run_until([&] { return *pending == 0; },
                                   5 * cluster.config().timing.request_timeout);
   return *results;
+}
+
+/// Probes a second time if a request fails. One failure on a lossy link rules out the verdict
+/// healthy, but only a repeated failure shows that a node does not serve.
+std::deque<probe_result> probe_and_confirm(deployment& cluster) {
+  const auto first = probe_all(cluster);
+  if (std::ranges::all_of(first, &probe_result::is_served)) return first;
+  cluster.world().run_for(cluster.config().timing.request_timeout);
+  auto second = probe_all(cluster);
+  for (auto& probe : second)
+    probe.was_served = std::ranges::any_of(first, [&](const auto& each) {
+      return each.node == probe.node && each.group == probe.group && each.is_served();
+    });
+  return second;
 }
 
 /// Returns true if the service that the second version adds answers through every node.
@@ -187,7 +203,7 @@ std::string find_background_work(deployment& cluster) {
 }
 
 std::string find_false_signal(deployment& cluster) {
-  const auto probes = probe_all(cluster);
+  const auto probes = probe_and_confirm(cluster);
   if (probes.empty()) return {};
   if (auto problem = find_false_verdict(cluster, probes); !problem.empty()) return problem;
   const bool is_flawless =

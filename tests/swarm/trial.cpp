@@ -83,7 +83,7 @@ class trial {
   void run() {
     if (!plan_.starts_early) run_calm();
     run_storm();
-    if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0 && !is_truth_deferred(plan_))
+    if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0)
       check_truth();
     heal();
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
@@ -263,7 +263,7 @@ class trial {
     world().run_for(is_busy ? timeouts.stall_timeout : timeouts.heartbeat_timeout);
     require_soon(
         cluster_, "truth", [this] { return find_false_signal(cluster_); },
-        10 * timeouts.heartbeat_timeout + 4 * timeouts.request_timeout);
+        10 * timeouts.heartbeat_timeout + 12 * timeouts.request_timeout);
   }
 
   void check_safety() {

@@ -55,6 +55,20 @@ struct Heartbeat {
   diskRoom @5 :Int64 = 0x1000000000000000;  # See disk_usage::room().
   unheard @6 :List(UInt64);  # The nodes whose heartbeats the sender does not receive.
   unheardBy @7 :List(UInt64);  # The nodes whose heartbeats list the sender in `unheard`.
+  times @8 :Times;
+
+  struct Times {
+    # See actors/health/speed_monitor.hpp. All values are microseconds.
+    sent @0 :UInt32;         # The sender's monotonic clock, which wraps around.
+    echo @1 :UInt32;         # The receiver's last `sent` plus the time since its arrival, or 0.
+    ownDelay @2 :UInt32;     # The delay of a frame that the sender's load can explain.
+    syncLow @3 :UInt32;      # This field and the following ones are the sender's node_times.
+    syncHigh @4 :UInt32;
+    jitterLow @5 :UInt32;
+    jitterHigh @6 :UInt32;
+    roundTripLow @7 :UInt32;
+    roundTripHigh @8 :UInt32;
+  }
 
   struct Memory {
     # See memory_report in runtime/node/memory_limit.hpp.

@@ -114,6 +114,13 @@ struct NodeStatus {
     # ahead.
     dialError @5 :Text $Json.name("dial_error");
     # The address and the error of the last failed connection attempt. Absent while connected.
+    times @6 :Times;         # Absent until a time has been measured.
+  }
+
+  struct Times {             # A time of 0 has not been measured yet.
+    roundTripMicros @0 :UInt32 $Json.name("round_trip_us");
+    # From the reporting node to the peer. In the node's own entry, to the nearest majority.
+    syncMicros @1 :UInt32 $Json.name("sync_us");
   }
 }
 

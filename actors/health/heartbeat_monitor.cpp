@@ -4,6 +4,7 @@
 
 #include "actors/health/clock_skew_monitor.hpp"
 #include "actors/health/phi_accrual.hpp"
+#include "actors/health/speed_monitor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/disk_limit.hpp"
@@ -102,6 +103,7 @@ class heartbeat_monitor final : public node_actor {
   time_point grace_until_;
   metrics::counter local_pauses_;
   clock_skew_monitor skew_monitor_;
+  speed_monitor speed_monitor_{node()};
   time_point clock_check_due_;
   time_point compaction_due_;
 };
@@ -147,6 +149,7 @@ void heartbeat_monitor::forget(const monitored_node& target) {
   node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
   node().ports.busy_heartbeat->set_incarnation(other.id, 0);
   skew_monitor_.forget(other);
+  speed_monitor_.forget(other);
   const node_status_changed change{other.id, node_state::suspected, ++last_version_,
                                    "was removed from the cluster"};
   for (const auto& each : watchers_) post(each.actor, change);
@@ -208,6 +211,8 @@ void heartbeat_monitor::tick() {
   follow_view();
   poll_resources();
   check_links(time);
+  if (speed_monitor_.tick())
+    post(node().registry->find(partition_manager_key()), conditions_changed{});
   send_heartbeats();
   if (time >= grace_until_)
     for (auto& target : nodes_) check_liveness(target, time);
@@ -223,30 +228,36 @@ void heartbeat_monitor::check_clocks(time_point time) {
 }
 
 void heartbeat_monitor::send_heartbeats() {
-  auto heartbeat = make_frame<message::Heartbeat>(
-      {0, {node().id, key()}, key(), {}}, [this](message::Heartbeat::Builder builder) {
-        builder.setSequence(++sequence_);
-        builder.setIncarnation(node().incarnation);
-        builder.setWallMillis(node().ports.clock->wall_ms());
-        if (const auto view = node().view(); view->generation() > 0)
-          builder.setViewVersion(view->version);
-        if (node().disk_space) builder.setDiskRoom(node().disk_space->usage().room());
-        if (const auto unheard = unheard_nodes(); !unheard.empty()) {
-          auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
-          for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
-        }
-        if (const auto deaf = node().links->reporters_deaf_to(node().id); !deaf.empty()) {
-          auto list = builder.initUnheardBy(static_cast<unsigned>(deaf.size()));
-          for (unsigned i = 0; i < list.size(); ++i) list.set(i, deaf[i].value);
-        }
-        if (!node().memory) return;
-        const auto report = node().memory->report();
-        auto memory = builder.initMemory();
-        memory.setLimitBytes(report.limit);
-        memory.setRoomBytes(report.room);
-        memory.setRecordBytes(report.records);
-      });
-  for (const auto& target : nodes_) (void)node().send(target.identity.id, heartbeat);
+  ++sequence_;
+  const auto unheard = unheard_nodes();
+  const auto deaf = node().links->reporters_deaf_to(node().id);
+  const auto report = node().memory ? node().memory->report() : memory_report{};
+  const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
+    builder.setSequence(sequence_);
+    speed_monitor_.write(to, builder.initTimes());
+    builder.setIncarnation(node().incarnation);
+    builder.setWallMillis(node().ports.clock->wall_ms());
+    if (const auto view = node().view(); view->generation() > 0)
+      builder.setViewVersion(view->version);
+    if (node().disk_space) builder.setDiskRoom(node().disk_space->usage().room());
+    if (!unheard.empty()) {
+      auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
+      for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
+    }
+    if (!deaf.empty()) {
+      auto list = builder.initUnheardBy(static_cast<unsigned>(deaf.size()));
+      for (unsigned i = 0; i < list.size(); ++i) list.set(i, deaf[i].value);
+    }
+    if (!node().memory) return;
+    auto memory = builder.initMemory();
+    memory.setLimitBytes(report.limit);
+    memory.setRoomBytes(report.room);
+    memory.setRecordBytes(report.records);
+  };
+  for (const auto& target : nodes_)
+    (void)node().send(target.identity.id,
+                      make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
+                                                     std::bind_front(fill, target.identity.id)));
 }
 
 std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
@@ -290,6 +301,8 @@ void heartbeat_monitor::forget_reports(node_id of) {
 void heartbeat_monitor::record_reports(const monitored_node& target,
                                        message::Heartbeat::Reader heartbeat) {
   if (target.state != node_state::alive) return;
+  if (heartbeat.getIncarnation() == target.incarnation)
+    speed_monitor_.on_heartbeat(target.identity, heartbeat);
   const auto members_of = [this](capnp::List<std::uint64_t>::Reader ids) {
     std::vector<node_id> members;
     for (const auto each : ids)

@@ -12,7 +12,8 @@
 /// wall clocks, the memory reports and the metrics.
 ///
 /// Heartbeats also carry the sender's room in memory and on disk, and the nodes that it does not
-/// hear, from which the monitor derives the cut links (link_table.hpp).
+/// hear, from which the monitor derives the cut links (link_table.hpp). They measure the round
+/// trips too (speed_monitor.hpp).
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.

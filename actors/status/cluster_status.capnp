@@ -58,6 +58,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     disk @18 :NodeStatus.Usage;
     clockOffsetMillis @19 :Float64 = nan $Json.name("clock_offset_ms");
     actors @20 :List(Actor);   # The supervision tree in preorder.
+    times @21 :NodeStatus.Times;
   }
 
   struct Actor {

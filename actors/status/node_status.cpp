@@ -97,6 +97,14 @@ void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
     out.setMetadata(replica);
 }
 
+void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) {
+  if (speed.round_trip + speed.sync == duration{}) return;
+  constexpr std::chrono::microseconds unit{1};
+  auto times = out.initTimes();
+  times.setRoundTripMicros(static_cast<std::uint32_t>(speed.round_trip / unit));
+  times.setSyncMicros(static_cast<std::uint32_t>(speed.sync / unit));
+}
+
 void add_notices_of(message::NodeStatus::Builder out, const node_context& node) {
   const auto notices = node.notices->all(node.ports.clock->now());
   if (notices.empty()) return;
@@ -139,6 +147,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   for (unsigned i = 0; i < nodes.size(); ++i) {
     fill_peer(nodes[i], view, peers[i], node);
     nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
+    add_times(nodes[i], node.speeds->of(peers[i].id));
   }
   add_recently_heard(status, node, view);
   fill_services(status, view, services, node.name, per_partition);

@@ -10,6 +10,7 @@
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/link_table.hpp"
+#include "runtime/cluster/speed_table.hpp"
 #include "runtime/config/timing.hpp"
 #include "runtime/metrics.hpp"
 #include "runtime/node/actor_registry.hpp"
@@ -68,6 +69,8 @@ struct node_context {
   std::shared_ptr<leader_table> leaders = std::make_shared<leader_table>();
   /// The links between running nodes that are cut. Only the event loop accesses the table.
   std::shared_ptr<link_table> links = std::make_shared<link_table>();
+  /// The round trips and sync times of the nodes.
+  std::shared_ptr<speed_table> speeds = std::make_shared<speed_table>();
   /// The conditions that the node's actors add to its status.
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// The recent failures of the requests that entered at this node.

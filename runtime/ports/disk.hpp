@@ -11,6 +11,7 @@
 
 #include <understudy/error.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -68,6 +69,13 @@ struct disk_space {
   std::uint64_t available = 0;
 };
 
+/// The work that the files of a disk have completed since the process started.
+struct disk_activity {
+  std::uint64_t written_bytes = 0;
+  std::uint64_t syncs = 0;
+  std::chrono::nanoseconds sync_time{};  ///< The sum over all `syncs`.
+};
+
 /// The data directory of one node.
 class disk {
  public:
@@ -95,6 +103,8 @@ class disk {
   /// Returns the space of the directory's file system. Unlike the other functions, this function
   /// only reads the kernel's counters, and may be called on the event loop.
   virtual disk_space space() const { return {}; }
+  /// Returns the disk's counters. May be called on the event loop.
+  virtual disk_activity activity() const { return {}; }
   /// Returns false if the data directory has been deleted or replaced since the disk was opened.
   virtual bool is_in_place() { return true; }
   /// Takes over the directory that is now at the configured data path, for example after the old

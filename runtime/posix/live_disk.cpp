@@ -22,7 +22,7 @@ namespace {
 class live_file final : public file {
  public:
   live_file(owned_socket descriptor, std::string path, live_disk::sync_metrics syncs)
-      : handle_(std::move(descriptor)), path_(std::move(path)), syncs_(syncs) {}
+      : handle_(std::move(descriptor)), path_(std::move(path)), syncs_(std::move(syncs)) {}
 
   result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> out) override {
     std::size_t total = 0;
@@ -49,6 +49,8 @@ class live_file final : public file {
       if (count == 0) return posix_failure("write", path_, EIO);
       written += static_cast<std::size_t>(count);
     }
+    const std::lock_guard lock{syncs_.activity->mutex};
+    syncs_.activity->sum.written_bytes += written;
     return done{};
   }
 
@@ -59,7 +61,11 @@ class live_file final : public file {
     const auto started_at = std::chrono::steady_clock::now();
     if (retry_interrupted([&] { return ::fdatasync(handle_.get()); }) != 0)
       return posix_failure("sync", path_, errno);
-    syncs_.times.observe(std::chrono::steady_clock::now() - started_at);
+    const auto elapsed = std::chrono::steady_clock::now() - started_at;
+    syncs_.times.observe(elapsed);
+    const std::lock_guard lock{syncs_.activity->mutex};
+    ++syncs_.activity->sum.syncs;
+    syncs_.activity->sum.sync_time += elapsed;
     return done{};
   }
 
@@ -172,7 +178,13 @@ void live_disk::measure_syncs(metrics& registry) {
   syncs_ = {
       registry.make_counter("understudy_disk_syncs_total", "Syncs of files in the data directory"),
       registry.make_histogram("understudy_fsync_duration_seconds",
-                              "Duration of the syncs of files in the data directory")};
+                              "Duration of the syncs of files in the data directory"),
+      syncs_.activity};
+}
+
+disk_activity live_disk::activity() const {
+  const std::lock_guard lock{syncs_.activity->mutex};
+  return syncs_.activity->sum;
 }
 
 void live_disk::release() {

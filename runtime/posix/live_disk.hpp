@@ -31,10 +31,17 @@ class live_disk final : public disk {
   /// Makes all files that are opened after this call record their syncs in `registry`.
   void measure_syncs(metrics& registry);
 
+  /// The result of activity(), which the open files update from any thread.
+  struct shared_activity {
+    std::mutex mutex;
+    disk_activity sum;
+  };
+
   /// The metrics of file syncs.
   struct sync_metrics {
     metrics::counter count;
     metrics::histogram times;
+    std::shared_ptr<shared_activity> activity = std::make_shared<shared_activity>();
   };
 
   /// Unlocks the data directory, so that another node or a restarted node can open the directory.
@@ -48,6 +55,7 @@ class live_disk final : public disk {
   status remove(const std::string& path) override;
   status sync_directory(const std::string& directory) override;
   disk_space space() const override;
+  disk_activity activity() const override;
   /// Returns false if the data directory's lock file has been deleted or replaced, or if a
   /// directory that make_directory() created has disappeared.
   bool is_in_place() override;
@@ -68,7 +76,7 @@ class live_disk final : public disk {
 
   std::string root_;
   owned_socket lock_;   ///< Holds the flock(). Empty for a read-only disk.
-  sync_metrics syncs_;  ///< Records nothing until measure_syncs() is called.
+  sync_metrics syncs_;  ///< Exports nothing until measure_syncs() is called.
   std::mutex mutex_;
   /// The directories that is_in_place() expects to exist.
   std::set<std::string> tracked_directories_;

@@ -177,8 +177,10 @@ void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader s
   if (status.getDescriptors().getLimit() > 0) out.setDescriptors(status.getDescriptors());
   if (status.getDisk().getLimit() > 0) out.setDisk(status.getDisk());
   for (auto each : status.getNodes())
-    if (each.getName() == status.getNode())
+    if (each.getName() == status.getNode()) {
       out.setClockOffsetMillis(static_cast<double>(each.getClockOffsetMillis()));
+      if (each.hasTimes()) out.setTimes(each.getTimes());
+    }
 }
 
 void write_actor_tree(document::Node::Builder out, report_reader report, bool for_operator) {

@@ -132,6 +132,24 @@ void print_memory(cluster_status::Reader cluster) {
   if (!uses.empty()) print_line("memory: {}", fmt::join(uses, ", "));
 }
 
+/// Prints one line with the round trips of all nodes, and one with their sync times.
+void print_times(cluster_status::Reader cluster) {
+  std::vector<std::string> round_trips, syncs;
+  for (auto node : cluster.getNodes())
+    for (auto each : node.getStatus().getNodes()) {
+      if (each.getName() != node.getNode()) continue;
+      const auto add = [&](std::vector<std::string>& line, std::uint32_t micros) {
+        if (micros > 0)
+          line.push_back(fmt::format("{} {:.1f} ms", each.getName().cStr(), micros / 1000.0));
+      };
+      add(round_trips, each.getTimes().getRoundTripMicros());
+      add(syncs, each.getTimes().getSyncMicros());
+    }
+  if (!round_trips.empty())
+    print_line("round trip to a majority: {}", fmt::join(round_trips, ", "));
+  if (!syncs.empty()) print_line("sync time: {}", fmt::join(syncs, ", "));
+}
+
 void print_backends(cluster_status::Reader cluster) {
   table rows{{"NODE", "BACKEND", "STATE", "LOCAL", "UP", "DOWN", "REASON"}};
   for (auto node : cluster.getNodes())
@@ -240,6 +258,7 @@ void print_table(const cluster_config& config, cluster_status::Reader cluster, b
   print_further_findings(cluster);
   print_application_versions(cluster);
   print_memory(cluster);
+  print_times(cluster);
   print_addresses(cluster);
   print_losses(cluster);
   print_outboxes(cluster);

@@ -116,7 +116,7 @@ double random_amount(sim::random_stream& random, fault_kind kind,
     case fault_kind::delay_spikes: return fraction * profile.delay_ms_max * 4;
     case fault_kind::throttle: return profile.throttle_bytes_min * (1 + std::floor(fraction * 19));
     // This threshold holds back about half of the frames of a group with small records.
-    case fault_kind::hold_large: return 150 + std::floor(fraction * 250);
+    case fault_kind::hold_large: return 200 + std::floor(fraction * 200);
     case fault_kind::full_disk: return std::floor(fraction * 1e6);
     case fault_kind::full_memory: return std::floor(fraction * 1e4);
     case fault_kind::slow_disk: return 1 + fraction * profile.slowdown_max;

@@ -52,6 +52,11 @@ class file_port final : public understudy::file {
   status sync() override {
     auto* disk = access_->begin_operation();
     if (disk == nullptr) return power_lost_error();
+    // The executor lets the time pass. This is the mean length of its jobs on lane::log.
+    constexpr double sync_ns = 200'000;
+    ++access_->activity.syncs;
+    access_->activity.sync_time +=
+        std::chrono::nanoseconds{static_cast<std::int64_t>(sync_ns * disk->slowdown())};
     return disk->sync(*content_);
   }
   result<std::uint64_t> size() override {
@@ -137,6 +142,7 @@ class disk_port final : public understudy::disk {
     disk->sync_directory(name);
     return done{};
   }
+  disk_activity activity() const override { return access_->activity; }
   std::uint64_t boot_id() override {
     auto* disk = access_->begin_operation();
     return disk == nullptr ? 0 : disk->boot_id();

@@ -184,6 +184,8 @@ class disk_access {
   /// Returns the space of the disk, without counting an operation.
   disk_space space() const;
 
+  disk_activity activity;  ///< Counts no bytes, because a simulated sync takes no longer for them.
+
  private:
   disk_image* image_;
   std::uint64_t operations_left_ = UINT64_MAX;

@@ -91,12 +91,13 @@ function showNodes(cluster) {
   const hasZones = membership?.nodes.some(each => each.zone !== "");
   const place = !membership ? [] : hasZones ? ["Membership", "Zone", "Replicas"] : ["Membership", "Replicas"];
   byId("controller").textContent = !membership ? "" : membership.controller ? `controller: node ${membership.controller}` : "no controller";
-  show(byId("nodes"), table(["Node", "State", ...place, "Version", "Uptime", "Memory", "Disk", "Open files", "Clock offset"], cluster.nodes.map(node => ({
+  show(byId("nodes"), table(["Node", "State", ...place, "Version", "Uptime", "Memory", "Disk", "Open files", "Round trip", "Sync", "Clock offset"], cluster.nodes.map(node => ({
     kind: node.stale ? "old" : "",
     cells: [node.url && node.name !== cluster.node ? h("a", {href: node.url}, node.name) : node.name, nodeState(node, membership),
       ...membership ? placeCells(membership.nodes.find(each => each.name === node.name), hasZones) : [],
       node.application_version ? [node.application_version, h("small", `Understudy ${node.version}`)] : node.version ?? "–",
       duration(node.uptime_ms), usage(node.memory, bytes), usage(node.disk, bytes), usage(node.descriptors, number),
+      ...[node.times?.round_trip_us, node.times?.sync_us].map(us => us ? `${(us / 1000).toFixed(1)} ms` : "–"),
       node.clock_offset_ms == null ? "–" : `${node.clock_offset_ms > 0 ? "+" : ""}${number(node.clock_offset_ms)} ms`]}))),
   membership?.notes.map(note => h("p.soft", `${sentence(note)}.`)));
 }

@@ -50,6 +50,7 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
     append_rotated(partition, std::move(same_priority), order);
   std::ranges::stable_sort(order, {}, [&](node_id node) {
     return std::tuple{assigned.departure_of(node), -std::int64_t{priority_of(node, priorities)},
+                      assigned.distant.contains(node),
                       std::ranges::find(assigned.replicas, node) - assigned.replicas.begin()};
   });
   return order;
@@ -110,10 +111,34 @@ void mark_cut_off_voters(const role_base& self, rules::assigned_order& order) {
     if (links.cut_links(node) > fewest) order.departures[node] = rules::departure::cut_off;
 }
 
+void mark_slow_voters(const role_base& self, rules::assigned_order& order) {
+  const auto voters = self.configuration().voters();
+  for (const auto node : voters) {
+    const auto speed = self.node().speeds->of(node);
+    if (speed.is_impaired) order.departures[node] = rules::departure::impaired;
+    if (speed.is_distant) order.distant.insert(node);
+  }
+  // Voters that are far from most of the cluster may be near to most of this group.
+  if (2 * order.distant.size() >= voters.size()) order.distant.clear();
+}
+
+/// Returns false if `node` would replace the leader only for being faster, but is not measured to
+/// be much faster right now.
+bool is_worth_transfer(const role_base& self, const rules::assigned_order& order, node_id node) {
+  const auto local_node = self.node().id;
+  const auto departure = order.departure_of(local_node);
+  if (node == local_node || departure > rules::departure::impaired) return true;
+  const bool is_slow =
+      departure == rules::departure::impaired || order.distant.contains(local_node);
+  return !is_slow || self.node().speeds->of(node).is_much_faster ||
+         self.group().priority(node) > self.group().priority(local_node);
+}
+
 rules::assigned_order assigned_order_of(const role_base& self) {
   const auto& spec = self.group();
   const auto view = spec.views->current();
   rules::assigned_order order;
+  mark_slow_voters(self, order);
   for (const auto& each : view->nodes)
     if (each.membership != node_membership::active)
       order.departures[each.id] = rules::departure::draining;
@@ -146,17 +171,20 @@ node_id leader_balancer::choose_leader(const rules::assigned_order& assigned) co
   const auto& spec = self_->group();
   const auto local_node = self_->node().id;
   const auto local_departure = assigned.departure_of(local_node);
+  const bool is_distant = assigned.distant.contains(local_node);
   const bool is_balanced =
-      has_preferred_leader(spec) && self_->store().pinned_epoch != self_->epoch();
+      (has_preferred_leader(spec) || is_distant) && self_->store().pinned_epoch != self_->epoch();
   if (!is_balanced && local_departure == rules::departure::none) return {};
   const auto preferred = rules::preferred_leader(
       spec.partition.index, self_->configuration().voters(),
-      [this](node_id node) { return is_eligible_leader(self_, node); }, spec.priorities(),
-      assigned);
+      [&](node_id node) {
+        return is_eligible_leader(self_, node) && is_worth_transfer(*self_, assigned, node);
+      },
+      spec.priorities(), assigned);
   if (assigned.departure_of(preferred) < local_departure) return preferred;
   // A single partition needs no balancing, so the current leader stays unless another node has a
-  // higher priority.
-  const bool is_as_good = spec.partition.is_sole() &&
+  // higher priority or is much nearer to the majority.
+  const bool is_as_good = spec.partition.is_sole() && !is_distant &&
                           spec.priority(preferred) == spec.priority(local_node) &&
                           is_eligible_leader(self_, local_node);
   return !is_balanced || is_as_good || is_copying_for_move(self_) ? local_node : preferred;

@@ -4,10 +4,12 @@
 ///
 /// Each partition has a preference order of the voters, which every node computes identically. The
 /// order follows these criteria, from the strongest to the weakest:
-/// 1. Active nodes come first, then draining nodes, then nodes with more cut links than another
-///    voter (link_table.hpp), and retiring replicas last. Such a leader hands over without delay,
-///    even if an operator has chosen that leader.
-/// 2. A higher election priority comes first. Nodes with priority 0 never lead.
+/// 1. Active nodes come first, then nodes with a slow disk or lossy links (speed_rules.hpp), then
+///    draining nodes, then nodes with more cut links than another voter (link_table.hpp), and
+///    retiring replicas last. Such a leader hands over without delay, even if an operator has
+///    chosen that leader.
+/// 2. A higher election priority comes first. Nodes with priority 0 never lead. Among equal
+///    priorities, nodes that are far from the majority come last.
 /// 3. The order of the replicas in the assignment, which the planner balances.
 /// 4. A rotation: the first choice rotates from partition to partition. Among partitions with the
 ///    same first choice, the second choice rotates, and so on. The rotation is even if all
@@ -32,6 +34,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 namespace understudy::raft {
@@ -46,12 +49,13 @@ using priority_map = std::map<node_id, unsigned>;
 unsigned priority_of(node_id node, const priority_map& priorities);
 
 /// How urgently a node should give up its leadership.
-enum class departure : std::uint8_t { none, draining, cut_off, retiring };
+enum class departure : std::uint8_t { none, impaired, draining, cut_off, retiring };
 
-/// The criteria of the leader order that come from a partition's assignment.
+/// The criteria of the leader order that come from a partition's assignment and from measurements.
 struct assigned_order {
   std::vector<node_id> replicas = {};  ///< In the order of preference.
   std::map<node_id, departure> departures = {};
+  std::set<node_id> distant = {};
 
   departure departure_of(node_id node) const;
 };

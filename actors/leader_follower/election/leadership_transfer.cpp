@@ -25,13 +25,24 @@ bool can_take_over(leader_actor* self, const tracked_follower& f) {
          self->group().priority(f.node) > 0;
 }
 
-/// Returns true if the leader's disk is full and a caught-up follower with free space could lead
-/// instead.
-bool should_yield_for_disk_space(leader_actor* self) {
-  if (!self->log().is_full()) return false;
-  const auto& followers = self->state.followers;
-  return std::any_of(followers.begin(), followers.end(),
-                     [&](const tracked_follower& f) { return can_take_over(self, f); });
+bool has_successor(leader_actor* self) {
+  return std::ranges::any_of(self->state.followers,
+                             [&](const tracked_follower& f) { return can_take_over(self, f); });
+}
+
+/// Names the disk in the status until its log advances beyond `durable`. The role cannot end before
+/// that either, so a leader that has stepped down also withdraws its claim here.
+void watch_stalled_disk(leader_actor* self, log_index durable, time_point since) {
+  if (self->log().durable_index() != durable) return;
+  const auto& node = self->node();
+  const duration interval = node.timing.election_timeout_min;
+  const auto reason = "the disk of " + node.name + " has been stalled for " +
+                      std::to_string((self->now() - since) / 1ms) + " ms";
+  node.notices->replace("stalled disk", {{.reason = reason,
+                                          .next_step = "check or replace the disk of " + node.name,
+                                          .expires_at = self->now() + 2 * interval}});
+  if (self->is_ending() && self->leader() == node.id) self->announce_leader({}, reason);
+  self->after(interval, [self, durable, since] { watch_stalled_disk(self, durable, since); });
 }
 
 void report_disk_stall(leader_actor* self, duration length) {
@@ -40,6 +51,7 @@ void report_disk_stall(leader_actor* self, duration length) {
                                 "the disk of " + self->node().name + " has been stalled for " +
                                     std::to_string(length / 1ms) +
                                     " ms: transferring leadership to another node");
+  watch_stalled_disk(self, self->log().durable_index(), self->now() - length);
 }
 
 }  // namespace
@@ -87,7 +99,9 @@ void leadership_transfer::start(node_id target, duration timeout, bool pinned) {
 }
 
 /// Returns true if the leader's disk has pending writes but has made no progress for
-/// disk_stall_timeouts election timeouts. A full disk does not count as stalled.
+/// disk_stall_timeouts election timeouts. A full disk does not count as stalled. If a follower has
+/// stored all these writes, half the request timeout suffices, so that the waiting requests still
+/// succeed.
 bool leadership_transfer::detect_disk_stall() {
   const auto& log = self_->log();
   const auto durable = log.durable_index();
@@ -95,8 +109,11 @@ bool leadership_transfer::detect_disk_stall() {
     disk_index_ = durable;
     disk_advanced_at_ = self_->now();
   }
-  return self_->now() - disk_advanced_at_ >
-         disk_stall_timeouts * self_->node().timing.election_timeout_min;
+  const auto& timeouts = self_->node().timing;
+  const auto stalled_for = self_->now() - disk_advanced_at_;
+  return stalled_for > disk_stall_timeouts * timeouts.election_timeout_min ||
+         (stalled_for > std::max(timeouts.request_timeout / 2, timeouts.election_timeout_min) &&
+          has_successor(self_));
 }
 
 void leadership_transfer::start_to_any() {
@@ -152,7 +169,7 @@ bool leadership_transfer::tick() {
   if (attempt_) retry();
   const bool is_stalled = detect_disk_stall() && self_->configuration().voter_count() > 1;
   if (is_stalled && !attempt_) report_disk_stall(self_, self_->now() - disk_advanced_at_);
-  if (should_yield_for_disk_space(self_) || is_stalled) start_to_any();
+  if ((self_->log().is_full() && has_successor(self_)) || is_stalled) start_to_any();
   return true;
 }
 

@@ -6,8 +6,7 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");
 
 struct WatchReplica {
-  # Asks a node to send ReplicaAvailability now and after every change. The round trip also
-  # measures the latency.
+  # Asks a node to send ReplicaAvailability now and after every change.
 }
 
 struct ReplicaAvailability {

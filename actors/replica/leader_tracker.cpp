@@ -24,6 +24,7 @@ bool needs_leader(const frame& request) {
 
 void leader_tracker::forward(const frame& request, const sender& client) {
   activate();
+  if (is_confirmed_ && !needs_leader(request) && send_to_nearer_follower(request, client)) return;
   if (!leader_.is_none()) {
     const auto sent = self_.node().send(leader_, request);
     if (sent == errc::none) return;
@@ -31,6 +32,35 @@ void leader_tracker::forward(const frame& request, const sender& client) {
   }
   if (needs_leader(request) || !send_to_next_replica(request))
     redirect_batch(self_, request, client, {.epoch = epoch_});
+}
+
+/// A follower that is recovering lets reads wait. Once a client repeats a read, which its sequence
+/// number reveals, all reads therefore go to the leader for a while.
+bool leader_tracker::send_to_nearer_follower(const frame& request, const sender& client) {
+  const auto nearest = nearest_replica();
+  opened_frame opened{request};
+  const auto reads = opened.body<message::SubmitBatch>().getRequests();
+  if (nearest == leader_ || reads.size() == 0) return false;
+  const auto sequence = reads[0].getSequence();
+  if (std::exchange(next_read_of_[client.actor], sequence + 1) > sequence)
+    avoids_followers_until_ = self_.now() + self_.node().timing.request_timeout;
+  return self_.now() >= avoids_followers_until_ &&
+         self_.node().send(nearest, request) == errc::none;
+}
+
+/// Prefers the leader among equally near replicas, because its records are the newest.
+node_id leader_tracker::nearest_replica() const {
+  const auto& node = self_.node();
+  const auto view = node.view();
+  const auto* assigned = view->find_assignment(service_, partition_);
+  if (assigned == nullptr || assigned->is_moving()) return leader_;
+  std::vector<node_id> serving{leader_};
+  for (const auto& [replica, named] : leader_named_by_)
+    if (const auto* host = view->find(replica);
+        host != nullptr && !host->is_witness && named == leader_ &&
+        assigned->has_replica(replica) && node.links->is_running(replica))
+      serving.push_back(replica);
+  return node.speeds->fastest_of(std::move(serving)).front();
 }
 
 bool leader_tracker::send_to_next_replica(const frame& request) {
@@ -61,6 +91,8 @@ void leader_tracker::reset(node_id leader, understudy::epoch epoch) {
   leader_ = leader == self_.node().id ? node_id{} : leader;
   epoch_ = epoch;
   is_confirmed_ = false;
+  leader_named_by_.clear();
+  next_read_of_.clear();
   last_used_at_ = unanswered_since_ = next_tick_ = std::nullopt;
 }
 
@@ -114,6 +146,7 @@ void leader_tracker::tick() {
 void leader_tracker::on_notice(message::LeaderChanged::Reader notice, const sender& from) {
   if (!is_active() || from.node == self_.node().id) return;
   const node_id named{notice.getLeader()};
+  if (self_.node().has_node(from.node)) leader_named_by_[from.node] = named;
   if (named == from.node) {
     if (!leader_.is_none() && named != leader_ && from.epoch <= epoch_) return;
     if (is_confirmed_ && from.epoch < epoch_) return;

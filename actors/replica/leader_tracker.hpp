@@ -18,6 +18,7 @@
 #include "actors/replica/client_messages.hpp"
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -42,6 +43,7 @@ class leader_tracker {
         on_change_(std::move(on_change)) {}
 
   /// Sends a local client's frame unchanged to the leader, which replies directly to the client.
+  /// Sends local reads to a follower instead if the follower is nearer than the leader.
   /// Without a leader, sends reads that any replica can serve to the replicas in turn, and
   /// redirects other batches. Calls activate().
   void forward(const frame& request, const sender& client);
@@ -65,6 +67,8 @@ class leader_tracker {
 
  private:
   std::vector<node_id> assigned_nodes() const;
+  bool send_to_nearer_follower(const frame& request, const sender& client);
+  node_id nearest_replica() const;
   bool send_to_next_replica(const frame& request);
   void ask(node_id replica);
   void ask_all();
@@ -89,6 +93,10 @@ class leader_tracker {
   std::optional<time_point> next_tick_;
   time_point asked_at_{};
   std::set<node_id> hinted_;  ///< The nodes that were asked on a hint since `asked_at_`.
+  std::map<node_id, node_id> leader_named_by_;  ///< The last answer of each replica.
+  /// For each local client, the lowest sequence number that a new read can have.
+  std::map<actor_key, std::uint64_t> next_read_of_;
+  time_point avoids_followers_until_{};
   std::size_t turn_ = 0;
 };
 

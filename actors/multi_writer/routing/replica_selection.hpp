@@ -19,7 +19,7 @@ using readiness = message::ReplicaAvailability::Readiness;
 struct replica_candidate {
   node_id node;
   multi_writer::readiness readiness = readiness::UNAVAILABLE;
-  bool slow = false;  ///< True if the replica answers much more slowly than another replica.
+  bool slow = false;  ///< True if speed_table::fastest_of() prefers another replica.
 };
 
 /// Returns the replica that should execute the requests of node `self`, or none if all replicas are

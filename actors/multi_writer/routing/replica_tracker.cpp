@@ -7,18 +7,6 @@
 
 namespace understudy::multi_writer {
 
-namespace {
-
-using namespace std::chrono_literals;
-
-/// A replica is slow if its latency exceeds `slow_factor` times the best latency plus the margin.
-constexpr int slow_factor = 4;
-constexpr duration slow_margin = 25ms;
-/// A slow replica is skipped for this long, because its link drains as soon as the load is gone.
-constexpr duration slow_penalty = 5s;
-
-}  // namespace
-
 replica_tracker::replica_tracker(node_actor& self, const assignment& nodes)
     : self_(self), nodes_(nodes) {
   on_assignment_changed();
@@ -41,19 +29,24 @@ std::vector<replica_candidate> replica_tracker::candidates() const {
   for (const auto& each : replicas_)
     if (nodes_.has_replica(each.node) &&
         (each.node == self_.node().id || each.liveness == node_state::alive))
-      all.push_back({each.node, each.readiness, self_.now() < each.slow_until});
+      all.push_back({each.node, each.readiness});
   return all;
 }
 
 replica_id replica_tracker::executor() const {
-  const auto* selected = find(select_replica(candidates(), self_.node().id));
+  auto all = candidates();
+  std::vector<node_id> ready;
+  if (!is_ready(self_.node().id))
+    for (const auto& each : all)
+      if (each.readiness == readiness::READY) ready.push_back(each.node);
+  const auto fastest = self_.node().speeds->fastest_of(std::move(ready));
+  for (auto& each : all) each.slow = std::ranges::count(fastest, each.node) == 0;
+  const auto* selected = find(select_replica(all, self_.node().id));
   return selected == nullptr ? replica_id{} : replica_id{selected->node, selected->incarnation};
 }
 
 node_id replica_tracker::first_replica() const {
-  auto all = candidates();
-  for (auto& each : all) each.slow = false;
-  return select_replica(all, {});
+  return select_replica(candidates(), {});
 }
 
 std::vector<replica_id> replica_tracker::running_replicas() const {
@@ -123,10 +116,7 @@ void replica_tracker::on_availability(message::ReplicaAvailability::Reader repor
                                                  : readiness::UNAVAILABLE;
   replica->crashed = false;
   replica->has_answered = true;
-  if (report.getIsReply() && replica->probe_sent_at) {
-    replica->latency = self_.now() - *std::exchange(replica->probe_sent_at, std::nullopt);
-    mark_slow_replicas();
-  }
+  if (report.getIsReply()) replica->owes_reply = false;
 }
 
 void replica_tracker::on_watch(node_id from) {
@@ -158,26 +148,24 @@ void replica_tracker::send_availability(node_id to, bool is_reply) const {
   (void)self_.send_frame<message::ReplicaAvailability>({to, self_.key()}, {}, fill, 8);
 }
 
-// -- Probes
+// -- Subscriptions
 
 void replica_tracker::send_watch(node_id to) {
-  if (auto* replica = find(to); replica != nullptr && !replica->probe_sent_at)
-    replica->probe_sent_at = self_.now();
+  if (auto* replica = find(to)) replica->owes_reply = true;
   (void)self_.send_frame<message::WatchReplica>(
       {to, self_.key()}, {}, [](auto) {}, 4);
 }
 
 void replica_tracker::on_forward() {
-  if (self_.now() - last_probe_at_ < self_.node().timing.heartbeat) return;
-  last_probe_at_ = self_.now();
-  mark_slow_replicas();
+  if (self_.now() - renewed_at_ < self_.node().timing.heartbeat) return;
+  renewed_at_ = self_.now();
   for (const auto& each : replicas_)
-    if (each.liveness == node_state::alive && !each.probe_sent_at) send_watch(each.node);
+    if (each.liveness == node_state::alive && !each.owes_reply) send_watch(each.node);
 }
 
 bool replica_tracker::needs_watch(const replica_status& replica) {
   return replica.liveness == node_state::alive &&
-         (replica.probe_sent_at || replica.readiness != readiness::READY);
+         (replica.owes_reply || replica.readiness != readiness::READY);
 }
 
 bool replica_tracker::needs_tick() const {
@@ -187,21 +175,6 @@ bool replica_tracker::needs_tick() const {
 void replica_tracker::tick() {
   for (const auto& each : replicas_)
     if (needs_watch(each)) send_watch(each.node);
-}
-
-/// The age of an unanswered probe is a lower bound for a replica's latency.
-void replica_tracker::mark_slow_replicas() {
-  const auto now = self_.now();
-  const auto latency_of = [now](const replica_status& each) {
-    return std::max(each.latency, now - each.probe_sent_at.value_or(now));
-  };
-  std::optional<duration> best;
-  for (const auto& each : replicas_)
-    if (each.liveness == node_state::alive && each.readiness == readiness::READY)
-      best = std::min(best.value_or(duration::max()), latency_of(each));
-  for (auto& each : replicas_)
-    if (best && latency_of(each) > slow_factor * *best + slow_margin)
-      each.slow_until = now + slow_penalty;
 }
 
 }  // namespace understudy::multi_writer

@@ -1,11 +1,11 @@
 #pragma once
-/// Tracks the incarnation, readiness and latency of a partition's replicas, and selects the replica
+/// Tracks the incarnation and readiness of a partition's replicas, and selects the replica
 /// for this node's requests (replica_selection.hpp). Owned by the request_router on every node.
 ///
 /// A node with a replica sends ReplicaAvailability after each change: to the other nodes of the
 /// assignment, and to the nodes that have sent WatchReplica. The tracker sends WatchReplica when a
 /// node reconnects or enters the assignment, and repeats the message while a replica is not ready.
-/// While this node forwards requests, WatchReplica also serves as a latency probe. A replica that
+/// While this node forwards requests, the tracker also renews its subscriptions. A replica that
 /// the heartbeat monitor suspects counts as unavailable. An idle partition causes no messages.
 
 #include <understudy/actor.hpp>
@@ -15,7 +15,6 @@
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/node_status.hpp"
 
-#include <optional>
 #include <set>
 #include <vector>
 
@@ -50,7 +49,7 @@ class replica_tracker {
   void on_availability(message::ReplicaAvailability::Reader report, const sender& from);
   /// Subscribes the node `from`, and sends the state of the local replica.
   void on_watch(node_id from);
-  /// Records that a request was sent to another node, and probes the replicas if a probe is due.
+  /// Records that a request was sent to another node, and renews the subscriptions if due.
   void on_forward();
   /// Repeats unanswered watches, and watches of replicas that are not ready.
   void tick();
@@ -65,16 +64,13 @@ class replica_tracker {
     node_state liveness = node_state::unknown;
     bool crashed = false;
     bool has_answered = false;
-    std::optional<time_point> probe_sent_at = {};  ///< The oldest unanswered WatchReplica.
-    duration latency{};                            ///< The round trip of the last answered probe.
-    time_point slow_until{};
+    bool owes_reply = false;  ///< True while a WatchReplica is unanswered.
   };
 
   const replica_status* find(node_id node) const;
   replica_status* find(node_id node);
   std::vector<replica_candidate> candidates() const;
   static bool needs_watch(const replica_status& replica);
-  void mark_slow_replicas();
   void send_watch(node_id to);
   void send_availability(node_id to, bool is_reply) const;
 
@@ -83,7 +79,7 @@ class replica_tracker {
   std::vector<replica_status> replicas_;  ///< In the order of assignment::involved_nodes().
   std::vector<node_id> alive_nodes_;      ///< According to the heartbeat monitor.
   std::set<node_id> subscribers_;
-  time_point last_probe_at_{};
+  time_point renewed_at_{};
 };
 
 }  // namespace understudy::multi_writer

@@ -45,6 +45,7 @@ class incarnation {
   /// The running handler, or null, and the virtual time at which that handler has started.
   const char* handler_label = nullptr;
   duration handler_started_at{};
+  duration handler_delay{};  ///< The time that the fault `slow_handlers` adds to each handler.
   /// While an effect runs: receives the time that the effect takes. Null otherwise.
   duration* blocking_time = nullptr;
 

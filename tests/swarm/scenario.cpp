@@ -21,13 +21,17 @@ void draw_faults(scenario& plan, choices& draw) {
       .lasts_min = 5ms,
       .lasts_max = one_of<duration>(random, {300ms, 800ms, 2500ms})};
   const auto share = one_of<double>(random, {0.0, 0.1, 0.25, 0.5});
-  // The operator joins, removes and upgrades nodes.
-  for (const auto& each : all_fault_kinds())
-    recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
-                                        !changes_nodes(each.kind) &&
-                                        each.kind != fault_kind::upgrade
-                                    ? std::max(each.weight, 1u)
-                                    : 0;
+  // The operator joins, removes and upgrades nodes, and `scenario::load` slows the handlers.
+  for (const auto& each : all_fault_kinds()) {
+    if (each.kind == fault_kind::slow_links || each.kind == fault_kind::lossy_links)
+      recipe.weights[each.kind] = draw.on(to_string(each.kind), share) ? 1 : 0;
+    else if (each.kind != fault_kind::slow_handlers)
+      recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
+                                          !changes_nodes(each.kind) &&
+                                          each.kind != fault_kind::upgrade
+                                      ? std::max(each.weight, 1u)
+                                      : 0;
+  }
   names nodes;
   for (const auto& each : plan.file.nodes) nodes.push_back(each.first);
   auto drawn = make_fault_plan(random.next(), nodes, recipe).faults;

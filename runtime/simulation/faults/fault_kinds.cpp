@@ -56,6 +56,9 @@ constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::change_address, "change_address", 1, 1, 0, -1, 0, 0},
     {k::foreign_cluster, "foreign_cluster", 1, 1, 0, -1, 0, 0},
     {k::full_memory, "full_memory", 1, unbounded, 0, 1e15, 0, 0},
+    {k::slow_links, "slow_links", 1, unbounded, 0, day_ms, 0, 0},
+    {k::lossy_links, "lossy_links", 1, unbounded, 0, 1, 0, 0},
+    {k::slow_handlers, "slow_handlers", 1, unbounded, 0, 1000, 0, 0},
     {k::join, "join", 1, unbounded, 0, -1, 0, 0},
     {k::remove, "remove", 1, unbounded, 0, -1, 0, 0},
 }};

@@ -72,6 +72,10 @@ enum class fault_kind : std::uint8_t {
   foreign_cluster,
   // -- Memory faults, applied to each of `nodes`.
   full_memory,  ///< The node reaches its memory limit once its records take `amount` bytes.
+  // -- Slow nodes, applied to each of `nodes`.
+  slow_links,     ///< Frames to and from the other members take `amount` ms longer.
+  lossy_links,    ///< Frames to and from the other members are dropped with probability `amount`.
+  slow_handlers,  ///< Each handler takes `amount` ms longer, until the process ends.
   // -- Changes of the set of nodes, which only a simulated_cluster plays.
   join,    ///< The new nodes `nodes` join the cluster.
   remove,  ///< The operator removes `nodes` from the cluster.

@@ -104,6 +104,7 @@ double random_amount(sim::random_stream& random, fault_kind kind,
   const auto sign = random.bernoulli(0.5) ? 1.0 : -1.0;
   switch (kind) {
     case fault_kind::loss:
+    case fault_kind::lossy_links:
     case fault_kind::reorder:
     case fault_kind::duplicate:
     case fault_kind::corrupt:
@@ -112,6 +113,8 @@ double random_amount(sim::random_stream& random, fault_kind kind,
     case fault_kind::fail_reads:
     case fault_kind::flip_bits: return fraction * profile.probability_max;
     case fault_kind::delay: return fraction * profile.delay_ms_max;
+    case fault_kind::slow_links:
+    case fault_kind::slow_handlers:
     case fault_kind::delay_tail: return fraction * profile.delay_ms_max / 5;
     case fault_kind::delay_spikes: return fraction * profile.delay_ms_max * 4;
     case fault_kind::throttle: return profile.throttle_bytes_min * (1 + std::floor(fraction * 19));

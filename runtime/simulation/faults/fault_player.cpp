@@ -1,5 +1,6 @@
 #include "runtime/simulation/faults/fault_player.hpp"
 
+#include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <algorithm>
@@ -99,6 +100,28 @@ undo_action inject_disk_fault(disk_image& disk, const fault& f) {
   }
 }
 
+duration amount_as_delay(const fault& f) {
+  return duration{static_cast<std::int64_t>(f.amount * 1e6)};
+}
+
+/// Starts (`sign` = 1) or ends (-1) a fault of the links of `target`. The faults of both ends add
+/// up.
+void degrade_links(world& sim, const node& target, const fault& f, int sign) {
+  for (const auto& other : sim.nodes()) {
+    if (!other->is_member() || other->name() == target.name()) continue;
+    for (auto* rules : {&sim.network().rules_for(target.name(), other->name()),
+                        &sim.network().rules_for(other->name(), target.name())})
+      if (f.kind == fault_kind::lossy_links)
+        rules->loss = std::clamp(rules->loss + sign * f.amount, 0.0, 1.0);
+      else
+        rules->extra_delay = std::max(rules->extra_delay + sign * amount_as_delay(f), duration{});
+  }
+}
+
+void delay_handlers(node& target, duration delay) {
+  if (target.running()) target.current_incarnation()->handler_delay = delay;
+}
+
 undo_action inject_node_fault(world& sim, node& target, const fault& f) {
   switch (f.kind) {
     case fault_kind::crash: return bring_down(target, true);
@@ -123,6 +146,13 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::full_memory:
       limit_memory(target, static_cast<std::uint64_t>(f.amount));
       return [&target] { limit_memory(target, std::nullopt); };
+    case fault_kind::slow_links:
+    case fault_kind::lossy_links:
+      degrade_links(sim, target, f, 1);
+      return [&sim, &target, f] { degrade_links(sim, target, f, -1); };
+    case fault_kind::slow_handlers:
+      delay_handlers(target, amount_as_delay(f));
+      return [&target] { delay_handlers(target, {}); };
     default: return inject_disk_fault(target.disk(), f);
   }
 }
@@ -264,6 +294,7 @@ void heal_all(world& sim) {
     if (each->foreign()) continue;
     each->disk().heal();
     each->clock().heal();
+    delay_handlers(*each, {});
     each->resume();
     each->start();
   }

@@ -1,6 +1,7 @@
 #include "runtime/simulation/ports/process_ports.hpp"
 
 #include "runtime/simulation/ports/sim_executor.hpp"
+#include "runtime/simulation/simulate_work.hpp"
 #include "runtime/simulation/world.hpp"
 
 #include <algorithm>
@@ -90,6 +91,8 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
   void set_current_handler(const char* label) override {
     incarnation_->handler_label = label;
     incarnation_->handler_started_at = incarnation_->sim->now();
+    if (label != nullptr && incarnation_->handler_delay > duration{})
+      simulate_work(incarnation_->handler_delay);
   }
 
   void set_incarnation(node_id node, std::uint64_t incarnation) override {

@@ -198,6 +198,7 @@ void sim_network::clog(std::string_view from, std::string_view to, duration leng
 void sim_network::heal() {
   for_each_rule([](link_rules& rules) {
     rules.cut = false;
+    rules.extra_delay = {};
     rules.loss = rules.duplicate = rules.reorder = rules.corrupt = 0;
   });
   // Frames that are already held by a clog keep their scheduled arrival times. New frames may
@@ -304,7 +305,7 @@ duration sim_network::queueing_delay(const link& l, frame_lane& lane, std::size_
 duration sim_network::propagation_delay(link& l) const {
   const auto from_ms = [](double ms) { return duration{static_cast<std::int64_t>(ms * 1e6)}; };
   const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(fault_kind::delay)));
-  auto delay = l.random.between(l.rules.delay_min, max);
+  auto delay = l.random.between(l.rules.delay_min, max) + l.rules.extra_delay;
   if (const auto median = from_ms(burst_amount(fault_kind::delay_tail)); median > duration{0}) {
     // Approximate an exponential distribution with a geometric number of medians plus a uniform
     // remainder. A logarithm could round differently on different machines and break determinism.

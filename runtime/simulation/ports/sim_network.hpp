@@ -50,6 +50,8 @@ struct link_rules {
   std::uint64_t bytes_per_second = 0;  ///< The bandwidth limit. 0 means unlimited.
   /// If true, the link drops all frames.
   bool cut = false;
+  /// An injected delay in addition to the usual one. sim_network::heal() resets it.
+  duration extra_delay{};
 };
 
 /// Frame counters for one directed link, or summed over all links.

@@ -196,8 +196,7 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   auto* plan = command.add_option(
       "--plan", args->plan, "Run only the fault plan in this TOML file (docs/write/testing.md)");
   command
-      .add_option("--faults", args->faults,
-                  "Built-in fault plans to run (default: all except grow and replace-node)")
+      .add_option("--faults", args->faults, "Built-in fault plans to run (default: the first nine)")
       ->delimiter(',')
       ->check(CLI::IsMember(plan_names()))
       ->excludes(plan);

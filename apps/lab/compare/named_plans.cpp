@@ -46,14 +46,16 @@ bool is_node(const std::string& name, std::size_t nodes) {
 
 const std::vector<named_plan>& named_plans() {
   static const auto plans =
-      load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way", "slow-disk",
-                          "two-die", "rolling-restart", "wrong-clock"});
+      load_builtin_plans({"nothing", "leader-dies", "leader-hangs", "split", "one-way",
+                          "slow-leader", "two-die", "rolling-restart", "wrong-clock"});
   return plans;
 }
 
 std::vector<named_plan> all_named_plans() {
   auto plans = named_plans();
-  for (auto& each : load_builtin_plans({"grow", "replace-node"})) plans.push_back(std::move(each));
+  for (auto& each : load_builtin_plans(
+           {"slow-disk", "lossy-node", "regions", "overload", "grow", "replace-node"}))
+    plans.push_back(std::move(each));
   return plans;
 }
 

@@ -23,7 +23,7 @@ struct named_plan {
 
 /// Returns the fault plans that `lab compare` runs by default, such as "leader-dies".
 const std::vector<named_plan>& named_plans();
-/// Returns named_plans() and the plans in which nodes join and leave, "grow" and "replace-node".
+/// Returns named_plans() and the plans that run only on request, such as "regions" and "grow".
 std::vector<named_plan> all_named_plans();
 /// Loads a plan from a TOML file in the format of docs/write/testing.md.
 result<named_plan> load_named_plan(const std::string& file);

@@ -251,7 +251,7 @@ TEST(Compare, ExplainsWhyAFaultPlanIsInvalid) {
 
 TEST(Compare, EveryNamedPlanHasADescription) {
   ASSERT_GE(named_plans().size(), 9u);
-  for (const auto& each : named_plans()) {
+  for (const auto& each : all_named_plans()) {
     EXPECT_FALSE(each.description.empty()) << each.name;
     EXPECT_EQ(each.plan.length, 10s) << each.name;
     EXPECT_EQ(each.plan.faults.empty(), each.name == "nothing");

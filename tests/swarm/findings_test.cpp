@@ -26,6 +26,14 @@ void expect_no_finding(scenario plan, std::uint64_t seeds = 3) {
   }
 }
 
+TEST(Findings, ASlowLeaderGivesWay) {
+  auto plan = plan_for("abc", {{"service.kv", {{"partitions", "6"}}}});
+  for (const auto kind : {fault_kind::slow_disk, fault_kind::slow_links, fault_kind::lossy_links}) {
+    plan.slow_leader = kind;
+    expect_no_finding(plan, 1);
+  }
+}
+
 TEST(Findings, TheRejectionOfASlowHandlerReachesTheClient) {
   auto plan = plan_for("ab", {{"service.shop", {}}, {"service.echo", {{"replication", "'none'"}}}});
   plan.habits = {"rejections", "exceptions", "slow_handlers"};

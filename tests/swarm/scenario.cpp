@@ -78,6 +78,11 @@ scenario draw_scenario(choices& draw) {
       draw.pick("slow_disks", 1.0, {2.0, static_cast<double>(heartbeat / 4ms)}, 0.5);
   for (const auto& [name, keys] : plan.file.nodes)
     if (slowdown > 1 && draw.on(name + ".slow_disk", 0.7)) plan.disk_slowdowns[name] = slowdown;
+  if (!plan.starts_early && !plan.has_tight_limits && plan.distance == 0s &&
+      plan.disk_slowdowns.empty())
+    plan.slow_leader = draw.pick<std::optional<fault_kind>>(
+        "slow_leader", {}, {fault_kind::slow_disk, fault_kind::slow_links, fault_kind::lossy_links},
+        0.6);
   plan.trigger = draw.pick("trigger", fault_trigger::time,
                            {fault_trigger::log_record, fault_trigger::acknowledgement}, 0.6);
   for (const auto& each : workload::kinds(config))
@@ -114,6 +119,7 @@ std::string to_string(const scenario& plan) {
                       plan.has_tight_limits ? ", tight limits" : "",
                       plan.forgets_keys ? ", few idempotency keys" : "",
                       plan.starts_early ? ", early start" : "");
+  if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   for (const auto& each : plan.commands)
     text += fmt::format("at {:.3f} s: operator {}\n", each.at / 1.0s, each.name);

@@ -38,6 +38,8 @@ struct scenario {
   /// fault.
   duration distance{};
   std::map<std::string, double> disk_slowdowns;
+  /// A fault that slows one leader before the storm, until that leader has given way.
+  std::optional<fault_kind> slow_leader;
   fault_trigger trigger = fault_trigger::time;
 
   names work;    ///< See workload::kinds().

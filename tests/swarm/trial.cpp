@@ -4,6 +4,7 @@
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/exceptions.hpp"
 #include "tests/swarm/probes.hpp"
+#include "tests/swarm/slow_nodes.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -82,6 +83,9 @@ class trial {
 
   void run() {
     if (!plan_.starts_early) run_calm();
+    if (plan_.slow_leader) run_slow_leader();
+    if (!plan_.slow_leader && plan_.faults.empty() && plan_.disk_slowdowns.empty())
+      forbid_slow_nodes();
     run_storm();
     if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0)
       check_truth();
@@ -133,6 +137,19 @@ class trial {
       await_outcomes();
     }
     require("outcomes", record_.first_unknown);
+  }
+
+  void run_slow_leader() {
+    require("slow leader", find_staying_leader(cluster_, *plan_.slow_leader));
+    require_progress(cluster_, admin_, "slow leader");
+  }
+
+  /// Checks for the rest of the run, more often than a node can stop counting as slow.
+  void forbid_slow_nodes() {
+    if (const auto problem = find_slow_node(cluster_); !problem.empty())
+      world().fail("without a fault, " + problem);
+    world().after(2 * cluster_.config().timing.election_timeout_min,
+                  [this] { forbid_slow_nodes(); });
   }
 
   void run_storm() {

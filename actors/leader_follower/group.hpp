@@ -123,25 +123,10 @@ struct group {
     if (const auto found = current_assignment()) return *found;
     return {.replicas = views->current()->replicas_of(service.name(), partition.index)};
   }
-  /// Returns the election priorities, which do not apply to the metadata group. After a forced
-  /// recovery, a replica with priority 0 leads for as long as no other replica can.
+  /// Returns the election priorities, which do not apply to the metadata group.
   rules::priority_map priorities() const {
     if (service.name() == metadata_group_name) return {};
-    auto all = views->current()->priorities;
-    const auto row = all.empty() ? nullptr : current_assignment();
-    if (!row) return all;
-    const auto lift_if_needed = [&](const std::vector<node_id>& nodes) {
-      const auto may_lead = [&](node_id each) {
-        return rules::priority_of(each, all) > 0 && !is_witness(each);
-      };
-      if (const auto first =
-              std::ranges::find_if_not(nodes, std::bind_front(&group::is_witness, this));
-          first != nodes.end() && std::ranges::none_of(nodes, may_lead))
-        all.erase(*first);
-    };
-    if (views->current()->generation() > 0) lift_if_needed(row->replicas);
-    if (row->surviving_disk != 0) lift_if_needed(row->previous);
-    return all;
+    return views->current()->priorities;
   }
   unsigned priority(node_id node) const { return rules::priority_of(node, priorities()); }
 

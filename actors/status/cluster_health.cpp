@@ -181,7 +181,9 @@ class partition_assessor {
       find_reason();
       if (is_split && health_.serving >= health_.needed)
         health_.reason = "the replicas cannot reach each other";
-      if (is_raft && !health_.leader) health_.blocking_voter = find_blocking_voter();
+      if (is_raft && !health_.leader)
+        health_.blocking_voter =
+            health_.is_frozen ? find_barred_survivor(*row) : find_blocking_voter();
       health_.leader.reset();
     }
     return std::move(health_);
@@ -307,6 +309,17 @@ class partition_assessor {
       if (is_row_current && !is_voter_[i] && is_settled_replica(row, node_id_of(nodes_[i].name)))
         health_.replicas[i].is_member = health_.replicas[i].is_behind = true;
     }
+  }
+
+  /// Returns the running node whose log a recovery has kept, if that node has priority 0.
+  std::optional<std::size_t> find_barred_survivor(const assignment& row) const {
+    if (row.surviving_disk == 0 || row.previous.empty() || service_.name == metadata_group_name)
+      return std::nullopt;
+    const auto kept = layout_.view->priorities.find(row.previous.front());
+    if (kept == layout_.view->priorities.end() || kept->second > 0) return std::nullopt;
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (node_id_of(nodes_[i].name) == kept->first && is_reachable(i)) return i;
+    return std::nullopt;
   }
 
   /// Returns nullopt unless all voters have reported.

@@ -97,6 +97,12 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   constexpr auto level = health_level::unavailable;
   const auto recovering =
       names_where(health, [&](std::size_t i) { return partition.replicas[i].is_recovering; });
+  if (const auto at = partition.blocking_voter; at && partition.is_frozen)
+    return finding{level,
+                   fmt::format("{} no leader, because a recovery has not finished: only {}, which "
+                               "cannot lead, has the newest entries",
+                               subject, health.nodes[*at].name),
+                   "raise the priority of that node above 0, and restart it"};
   if (partition.is_frozen)
     return finding{
         level, subject + " no leader, because a recovery has not finished",

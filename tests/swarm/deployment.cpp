@@ -7,7 +7,6 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/simulation/incarnation.hpp"
-#include "tests/swarm/exceptions.hpp"
 
 namespace understudy::swarm {
 namespace {
@@ -100,7 +99,7 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
     const auto& own = machines.at(host.name());
     if (state.witness || (first && first->priority == 0 && !own.has_changed_file &&
                           own.file.nodes.at(host.name()).contains("priority") &&
-                          !may_ignore_priority_zero(*host.context()->view(), state.service)))
+                          host.context()->has_node(host.context()->id)))
       return "a witness or a node with priority 0 campaigns" + suffix();
   }
   // A leader does not count the time in its handlers against its followers.

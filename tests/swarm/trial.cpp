@@ -2,7 +2,6 @@
 
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
-#include "tests/swarm/exceptions.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/slow_nodes.hpp"
 

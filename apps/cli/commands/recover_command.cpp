@@ -161,7 +161,7 @@ int run_recover_command(const app& application, const cluster_config& config,
   if (const auto started = start_recovery(application, config, options, *plan); !started)
     return report_failure(started.error().text);
   if (!await_recovery(config, schema))
-    return report_failure("the recovery has not finished; run `status`, and repeat this command");
+    return report_failure("the recovery has not finished; run `status`, and follow its advice");
   if (!(*plan).postponed.empty()) return report_failure(describe_postponed(*plan));
   print_line(
       "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "

@@ -101,7 +101,8 @@ void add_receiver_names(stored_names& names, const std::string& service_name,
         each.has_responder || (is_stored && read_replies.contains(each.type()))};
   }
   for (const auto& each : from.steps) {
-    add(name_part::step, each.stored_name).values = {each.is_final ? "final" : "not final"};
+    add(name_part::step, each.stored_name) = {each.name == each.stored_name ? "" : each.name,
+                                              {each.is_final ? "final" : "not final"}};
     if (each.undo) add(name_part::undo, each.stored_name);
     add(name_part::plan).values.push_back(each.stored_name);
   }
@@ -112,6 +113,13 @@ void add_receiver_names(stored_names& names, const std::string& service_name,
 std::string display_owner(const catalog_name& key) {
   return key.owner.empty() ? "the unnamed record kind of service " + key.service
                            : fmt::format("\"{}\" of service {}", key.owner, key.service);
+}
+
+/// Returns the name that the program `own` gives to a step of the owner of `key`.
+std::string display_step(const catalog_name& key, const std::string& stored_name,
+                         const stored_names& own) {
+  const auto step = own.find({key.service, name_part::step, key.owner, stored_name});
+  return step == own.end() || step->second.label.empty() ? stored_name : step->second.label;
 }
 
 /// Describes the loss of the owner `key`, or returns "" if its service was merely dropped.
@@ -150,7 +158,8 @@ std::string describe_lost_part(const catalog_name& key, const catalog_name_use& 
           owner, key.name);
     case name_part::undo:
       if (!own.contains({key.service, name_part::step, key.owner, key.name})) return {};
-      return fmt::format("{} lacks the undo of the step \"{}\": keep the undo", owner, key.name);
+      return fmt::format("{} lacks the undo of the step \"{}\": keep the undo", owner,
+                         display_step(key, key.name, own));
     default: return {};
   }
 }
@@ -165,9 +174,13 @@ std::vector<std::string> common_steps(std::vector<std::string> plan,
 /// Describes a harmful change of the values of `key`, or returns "". The text contains the new
 /// values, so that the override for one change accepts no other.
 std::string describe_changed_values(const catalog_name& key, const catalog_name_use& before,
-                                    const catalog_name_use& after) {
+                                    const catalog_name_use& after, const stored_names& own) {
   if (before.values == after.values) return {};
-  const auto list = [](const auto& use) { return fmt::format("{}", fmt::join(use.values, ", ")); };
+  const auto list = [&](catalog_name_use use) {
+    if (key.part == name_part::plan)
+      for (auto& each : use.values) each = display_step(key, each, own);
+    return fmt::format("{}", fmt::join(use.values, ", "));
+  };
   switch (key.part) {
     case name_part::partitioning:
       return fmt::format(
@@ -178,8 +191,8 @@ std::string describe_changed_values(const catalog_name& key, const catalog_name_
       return fmt::format("{} replies to {} with the type {}: give the reply struct the id {}",
                          display_owner(key), after.label, list(after), list(before));
     case name_part::step:
-      return fmt::format("the step \"{}\" of {} is now {}: keep as_final() unchanged", key.name,
-                         display_owner(key), list(after));
+      return fmt::format("the step \"{}\" of {} is now {}: keep as_final() unchanged",
+                         display_step(key, key.name, own), display_owner(key), list(after));
     case name_part::plan:
       if (common_steps(before.values, after.values) == common_steps(after.values, before.values))
         return {};
@@ -216,7 +229,7 @@ std::vector<std::string> supersede_names(stored_names& earlier, const stored_nam
     std::string change;
     bool remains = true;
     if (const auto after = own.find(key); after != own.end()) {
-      change = describe_changed_values(key, before, after->second);
+      change = describe_changed_values(key, before, after->second, own);
       remains = !after->second.is_stored;  // The earlier version's messages may still be pending.
     } else if (own.contains(owner)) {
       change = describe_lost_part(key, before, own);

@@ -150,6 +150,12 @@ TEST(StoredNames, LetAPlanOnlyGrow) {
   EXPECT_THAT(release_refusal(marked, first), HasSubstr("is now not final"));
 }
 
+TEST(StoredNames, OfRenamedStepsDoNotAppearInARefusedOrder) {
+  const auto add_suffix = [](auto& step) { step.name += "2"; };
+  EXPECT_THAT(release_refusal(bank_with_plan("ab", add_suffix), bank_with_plan("ba", add_suffix)),
+              HasSubstr("to [b2, a2]: keep the order [a2, b2]"));
+}
+
 TEST(StoredNames, OfStepsAreUnique) {
   const auto bank = bank_with_plan("ab", [](auto& step) { step.stored_name = "a"; });
   EXPECT_THAT(bank.services[0].validate(), HasSubstr("repeated former name"));

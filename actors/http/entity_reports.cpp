@@ -35,13 +35,22 @@ work_type type_of_awaited(message::StoredMessage::Reader note) {
   return work_type::of(note.hasEffectId() ? work_kind::effect : work_kind::message, note);
 }
 
-std::string describe_awaited(const entities::entity_host& host,
+/// Only the receiver knows whether it has refused a cancellation or has set it aside.
+std::string describe_awaited(const entities::entity_host& host, message::Flow::Reader flow,
                              message::StoredMessage::Reader note) {
   const auto type = type_of_awaited(note);
   if (type.kind == work_kind::fan_out)
     return fmt::format("the end of the fan-out of {} to {}", host.type_name(type), type.receiver);
-  return fmt::format("the answer of {} to {}{}", entities::describe(note.getReceiver()),
-                     host.type_name(type), note.getIsCancelled() ? ", which is cancelled" : "");
+  const auto receiver = entities::describe(note.getReceiver());
+  auto text = fmt::format("the answer of {} to {}", receiver, host.type_name(type));
+  if (type.kind == work_kind::effect) return text;
+  if (note.getIsCancelled()) {
+    text += "; a cancellation was sent, but a child flow refuses it once a final step has started";
+    const auto step = entities::current_step_of(flow);
+    if (flow.getIsInterrupted() && step.getStatus() == message::Flow::Step::Status::FAILED)
+      text += ", so this flow has undone nothing yet and may still succeed";
+  }
+  return fmt::format("{}; run `entities inspect` on {} for its progress", text, receiver);
 }
 
 void write_awaited(message::EntityReport::Builder out, const entities::entity_host& host,
@@ -68,7 +77,7 @@ std::vector<std::string> describe_waits(const entities::entity_host& host,
     waits.push_back("a version of the program with the step " + missing);
   for (const auto each : home.getAwaited())
     if (const entities::stored_message note{each}; note->getStep() != 0)
-      waits.push_back(describe_awaited(host, *note));
+      waits.push_back(describe_awaited(host, flow, *note));
   std::string due = flow.getDue() == function::FINISHED ? "finished()"
                     : flow.getDue() == function::UNDO   ? "the step's undo"
                                                         : "the step's function";
@@ -88,7 +97,9 @@ std::vector<std::string> describe_waits(const entities::entity_host& host,
     }
   }
   if (flow.getDue() != function::NONE) waits.push_back(due);
-  if (step.getIsWaiting()) waits.emplace_back("a signal, whose handler calls next() or fail()");
+  // In a failed step, the flag also records a cancelled timer, and no signal can end such a step.
+  if (step.getIsWaiting() && step.getStatus() == message::Flow::Step::Status::RUNNING)
+    waits.emplace_back("a signal, whose handler calls next() or fail()");
   return waits;
 }
 

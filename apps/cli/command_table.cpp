@@ -237,8 +237,10 @@ void add_entities_command(command_parser& parser, entities_options& options) {
   fail->add_flag("--abandon", options.abandon,
                  "Give up a final step, or the undo that the flow waits for");
   fail->footer(
-      "The undos run in the background. Each use of --abandon gives up one more step, also in each "
-      "child flow. `dead-letters` lists the abandoned flows.");
+      "The undos run in the background. Without --abandon, a child flow refuses once its final "
+      "step has started. Each use of --abandon can give up further steps, also in each child flow. "
+      "Giving up a final step also gives up all earlier steps. `dead-letters` lists the abandoned "
+      "flows.");
 
   auto* send =
       parser.add_action(command, "send", "Send a message to one, some or all entities of a type");

@@ -10,6 +10,9 @@
 
 namespace understudy::entities {
 
+/// Starts the failure of a dead letter that only reports an abandoned flow, and cannot be replayed.
+inline constexpr const char* abandoned_flow_text = "the flow is abandoned without undoing";
+
 /// Returns true if `flow` has started and has not ended.
 bool is_unfinished(message::Flow::Reader flow);
 /// Returns the step that an unfinished flow is running or undoing, or has dealt with last.

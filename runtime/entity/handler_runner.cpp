@@ -12,19 +12,27 @@ namespace {
 
 /// Returns a text for the operator if the function `due_number` ends `flow` as abandoned. Otherwise
 /// returns an empty string. The text names the steps, because finished() may erase the flow.
-std::string describe_abandonment(const detail::receiver_info& entity, message::Flow::Reader flow,
-                                 std::uint64_t due_number) {
+std::string describe_abandonment(outbox& records, const entity_run& entity,
+                                 message::Flow::Reader flow, std::uint64_t due_number) {
   if (flow.getDueNumber() != due_number || flow.getDue() != message::Flow::Function::FINISHED)
     return {};
   std::vector<std::string> names;
   for (const auto step : flow.getSteps())
     if (step.getStatus() == message::Flow::Step::Status::NOT_UNDONE)
-      names.push_back(shown_step_name(entity, step.getName().cStr()));
+      names.push_back(shown_step_name(entity.type, step.getName().cStr()));
   if (names.empty()) return {};
-  return fmt::format(
-      "the flow is abandoned without undoing {}; settle these steps by hand, and discard this "
-      "letter; the failure was: {}",
-      fmt::join(names, ", "), flow.getReason().cStr());
+  const stored_message request{records.get(
+      section::request, owner_name(entity.type.name, entity.key) + flow.getRequest().cStr())};
+  // A parent undoes the step of an abandoned child, so a refund by hand could be the second one.
+  const auto advice =
+      request->getWantsAnswer()
+          ? fmt::format(
+                "its parent {} may undo the same work, so wait until `entities inspect` shows that "
+                "the parent has ended, settle by hand only what is still not undone",
+                describe(request->getSender()))
+          : "settle these steps by hand";
+  return fmt::format("{} {}; {}, and discard this letter; the failure was: {}", abandoned_flow_text,
+                     fmt::join(names, ", "), advice, flow.getReason().cStr());
 }
 
 }  // namespace
@@ -99,7 +107,7 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   if (series.count >= functions_max)
     throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
   const auto abandonment =
-      describe_abandonment(entity.type, summary_of(entity)->getFlow(), series.due_number);
+      describe_abandonment(records_, entity, summary_of(entity)->getFlow(), series.due_number);
   const auto result = transact(entity, {.call = series.call}, [&](auto& transaction, auto& run) {
     if (transaction.flow().due_number() == series.due_number) transaction.flow().run_due(run);
   });
@@ -176,7 +184,7 @@ void handler_runner::continue_flow(const entity_run& entity,
 void handler_runner::skip(const entity_run& entity, message::StoredMessage::Reader pending,
                           std::string_view reason) {
   const auto abandonment =
-      describe_abandonment(entity.type, summary_of(entity)->getFlow(), pending.getStep());
+      describe_abandonment(records_, entity, summary_of(entity)->getFlow(), pending.getStep());
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();

@@ -287,8 +287,8 @@ ending step_runner::end_flow(detail::invocation& run) {
       end.not_undone.push_back(shown_step_name(entity_, each.name));
   phase_ = end.done() ? phase::SUCCEEDED : end.abandoned() ? phase::ABANDONED : phase::FAILED;
   if (end.abandoned())
-    run.actions->log(fmt::format("the flow is abandoned without undoing {}: {}",
-                                 fmt::join(end.not_undone, ", "), reason_));
+    run.actions->log(
+        fmt::format("{} {}: {}", abandoned_flow_text, fmt::join(end.not_undone, ", "), reason_));
   upcoming_.clear();
   ended_ = outcome();
   ended_->has_just_ended = true;
@@ -299,12 +299,10 @@ ending step_runner::end_flow(detail::invocation& run) {
 // -- The operator
 
 void step_runner::fail_for_operator(std::string reason, bool abandons) {
-  const auto require_abandon = [&](const started_step& step, const char* obstacle) {
+  const auto require_abandon = [&](const started_step& step, const char* explanation) {
     if (!abandons)
-      throw rejected{fmt::format(
-          "the step \"{}\" of this {} {}; --abandon ends the flow without undoing that step{}",
-          shown_step_name(entity_, step.name), entity_.name, obstacle,
-          step.is_final ? " or any earlier one" : "")};
+      throw rejected{fmt::format("the step \"{}\" of this {} {}",
+                                 shown_step_name(entity_, step.name), entity_.name, explanation)};
   };
   if (due_ == function::FINISHED)
     throw rejected{"this " + entity_.name +
@@ -313,19 +311,28 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
   bool was_blocked = false;
   for (auto& each : steps_) {
     if (!is_unknown(each)) continue;
-    if (each.has_undo) require_abandon(each, "has an undo that this version of the program lacks");
+    if (each.has_undo)
+      require_abandon(each,
+                      "has an undo that this version of the program lacks; upgrade again, and the "
+                      "flow continues; otherwise --abandon gives up every undo that this version "
+                      "lacks, and if a final step has started, even in a child flow that has "
+                      "succeeded, it can also give up that step and ALL earlier ones");
     each.is_given_up = was_blocked = true;
   }
   auto& step = last_unsettled();
   if (phase_ == phase::RUNNING) {
-    if (final_step() != nullptr) require_abandon(*final_step(), "is final, and has started");
+    if (final_step() != nullptr)
+      require_abandon(*final_step(),
+                      "is final, and has started; --abandon ends the flow without undoing that "
+                      "step or any earlier one");
     failure_ = shortened(reason);
     is_cancelled_ = true;
     fail_step(step.sent);
   } else if (was_blocked) {
     // The flow can continue now.
   } else if (step.state == status::UNDOING) {
-    require_abandon(step, "is already being undone");
+    require_abandon(step,
+                    "is already being undone; --abandon ends the flow without undoing that step");
     cancel_work(step, step.sent);
     step.state = status::NOT_UNDONE;
     due_ = function::NONE;

@@ -3,6 +3,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
+#include "runtime/entity/flow_record.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"
 
@@ -56,16 +57,17 @@ class dead_letter_client {
     tally counts;
     const int code = apply_to_pages(action, counts);
     print_line("{}: {} {}ed, {} failed, {} skipped{}", service_, counts.succeeded, action,
-               counts.failed, counts.skipped,
+               counts.failed, counts.crashed + counts.reports,
                code == exit_ok ? "" : "; the remaining dead letters were not tried");
-    return counts.failed + counts.skipped > 0 ? exit_failed : code;
+    return counts.failed + counts.crashed > 0 ? exit_failed : code;
   }
 
  private:
   struct tally {
     std::uint64_t succeeded = 0;
     std::uint64_t failed = 0;
-    std::uint64_t skipped = 0;
+    std::uint64_t crashed = 0;  ///< Skipped, although their work is still to be done.
+    std::uint64_t reports = 0;  ///< Skipped, because they have no work.
   };
 
   /// Returns exit_ok if all pages could be listed. The cursor only advances, so a dead letter that
@@ -84,7 +86,11 @@ class dead_letter_client {
           (void)report_failure(id +
                                ": skipped, because it has crashed two nodes; deploy the fix, "
                                "then replay it by its ID");
-          ++counts.skipped;
+          ++counts.crashed;
+        } else if (action == "replay" && each.getKind() == "continuation" &&
+                   each.getFailure().startsWith(entities::abandoned_flow_text)) {
+          print_line("{}: skipped, because it only reports an abandoned flow", id);
+          ++counts.reports;
         } else {
           ++(apply(action, id) == exit_ok ? counts.succeeded : counts.failed);
         }

@@ -295,7 +295,11 @@ class entities_client {
       throw command_failure{"no node responds; `status` shows the cause", exit_failed};
     auto response = call_node(config_, **alive, request, 2 * call_timeout(config_));
     if (response && response->status == 200)
-      return print_line("accepted: any undos run in the background; `entities inspect` shows them");
+      return print_line(
+          "accepted: any undos run in the background{}; `entities inspect` shows the outcome",
+          options_.abandon ? ""
+                           : ", unless a child flow refuses because its final step has started, in "
+                             "which case this flow may still succeed");
     auto text = response ? explanation_in(*response) : response.error().text;
     if (!response || response->status == 504)
       text += "; the outcome is unknown, so run `entities inspect` before you repeat the command";

@@ -248,6 +248,10 @@ class Flow : public testing::Test {
     shop_.settle();
     return fmt::format("{}", fmt::join(shop_.logs[key].begin() + 1, shop_.logs[key].end(), ", "));
   }
+  std::string first_dead_letter() {
+    return stored_message(shop_.hidden.get(section::dead, shop_.names(section::dead).at(0)))
+        ->getFailure();
+  }
 
   world shop_;
 };
@@ -375,6 +379,27 @@ TEST_F(Flow, AbandonsAChildThatWaitsForAnotherVersion) {
   shop_.settle();
   shop_.fail("p", /*abandons=*/true);
   EXPECT_EQ(story("p0"), "run 0, left 0, abandoned");
+}
+
+TEST_F(Flow, IsNamedInTheLetterOfAnAbandonedChildWhoseWorkItUndoes) {
+  start({{work::child}}, {{work::local}, {work::rejection}});
+  shop_.settle(/*is_bank_up=*/false);
+  shop_.run_effect(attempt::rejected);
+  shop_.settle();
+  ASSERT_TRUE(shop_.resolve_dead_letter(/*discards=*/true));
+  EXPECT_EQ(story("p0"), "run 0, undo 0, left 0, abandoned");
+  EXPECT_EQ(story(), "run 0, undo 0, failed");
+  EXPECT_THAT(first_dead_letter(), testing::HasSubstr("parent[p] may undo the same work"));
+}
+
+TEST_F(Flow, WarnsThatAbandoningAMissingStepCanGiveUpAllSteps) {
+  start({{work::local}, {work::local}, {work::child}}, {ship});
+  release({0, 2});
+  EXPECT_EQ(story("p2"), "run 0, done");
+  EXPECT_THAT(shop_.fail("p"), testing::ContainsRegex("upgrade again.*--abandon.*ALL earlier"));
+  EXPECT_EQ(shop_.fail("p", /*abandons=*/true), "");
+  EXPECT_EQ(story(), "run 0, run 1, run 2, left 0, left 1, left 2, abandoned");
+  EXPECT_THAT(first_dead_letter(), testing::HasSubstr("0, 1, 2; settle these steps by hand"));
 }
 
 TEST_F(Flow, RetriesARefundAlthoughItsUndoCallsNext) {

@@ -6,6 +6,7 @@
 #include <understudy/steps.hpp>
 
 #include "apps/counter/counter.hpp"
+#include "apps/orders/orders.hpp"
 
 #include <algorithm>
 #include <cstdio>
@@ -70,6 +71,19 @@ struct delivery : us::steps<delivery, Delivery> {
   void on(Confirm::Reader) {
     edit().setIsConfirmed(true);
     if (current_step() == "confirm") next();
+  }
+};
+
+struct gift : us::steps<gift, Cart> {
+  using requests = us::list<Confirm>;
+  static auto plan() { return std::array{step{"buy", &gift::buy}}; }
+  void on(Confirm::Reader) { start_steps(); }
+
+  void buy() {  // The step ends when the order replies in its finished().
+    auto place = send<order_shop::Place>(us::ref<order_shop::order>{key()});
+    place.setSku("tea");
+    place.setCount(1);
+    place.setTotal(20);
   }
 };
 

@@ -61,6 +61,37 @@ struct container : us::entity<flows::Notes> {
   void on(flows::Reset::Reader) { erase(); }
 };
 
+/// A child flow that waits in its final step until a Release.
+struct courier : us::steps<courier, flows::Notes> {
+  using requests = us::list<flows::Ask, flows::Release>;
+  static auto plan() { return std::array{step{"deliver", &courier::deliver}.as_final()}; }
+
+  void on(flows::Ask::Reader, us::responder<flows::Notes> parent) {
+    edit().setText(parent.id());
+    start_steps();
+  }
+  void deliver() { wait(); }
+  void on(flows::Release::Reader) { next(); }
+  void finished(const us::ending&) { reply<flows::Notes>(read().getText()); }
+};
+
+/// Awaits the courier with the same key, under a timeout.
+struct parcel : us::steps<parcel, flows::Notes> {
+  using requests = us::list<flows::Start>;
+  using messages = us::list<flows::Tick, us::answer<flows::Ask>>;
+  static auto plan() { return std::array{step{"ship", &parcel::ship}}; }
+
+  void on(flows::Start::Reader) { start_steps(); }
+  void ship() {
+    send<flows::Ask>(us::ref<courier>{key()});
+    timer<flows::Tick>(std::chrono::hours{1});
+  }
+  void on(us::answer<flows::Ask> asked) {
+    if (asked.done()) next();
+  }
+  void on(flows::Tick::Reader) { fail("too late"); }
+};
+
 /// Inserts the step "screen" before the approval. The step and its undo log a line.
 us::service upgraded_orders() {
   const auto logs = [](const char* text) {
@@ -76,6 +107,7 @@ us::service selected_service() {
   const auto* name = std::getenv("UNDERSTUDY_TEST_SERVICE");
   if (name != nullptr && name == std::string_view{"orders"}) return upgraded_orders();
   auto service = flows::flows_service().add<impatient>("impatient").add<patient>("patient");
+  service.add<parcel>("parcel").add<courier>("courier");
   const std::string suffix = std::getenv("UNDERSTUDY_TEST_RENAMES") != nullptr ? "2" : "";
   service.add<container<1>>("box" + suffix).add<container<2>>("drawer" + suffix);
   if (std::getenv("UNDERSTUDY_TEST_NO_BREEDER") == nullptr) service.add<breeder>("breeder");

@@ -12,7 +12,7 @@ import sys
 import urllib.request
 
 sys.dont_write_bytecode = True
-from operator_test import command, shows
+from operator_test import command, shows, start_command
 from orders_test import Cluster, check, restart, wait_for
 
 ORDERS, FLOWS = (pathlib.Path(each).resolve() for each in sys.argv[1:3])
@@ -116,6 +116,23 @@ def test_request_without_reply(cluster):
     check([(status, reply["outcome"]) for status, reply in responses], [(200, "cancelled")] + [(410, "cancelled")] * 3, "the responses")
 
 
+def test_child_that_refuses(cluster):
+    for key in ("kept", "lost"):
+        send(cluster, "POST", f"services/flows/parcel/{key}/Start", {})
+        shows(cluster, f"entities inspect courier {key}", "awaits a signal")
+        shows(cluster, f"entities fail parcel {key} --reason fraud", "accepted", "unless a child flow refuses")
+        shows(cluster, f"entities inspect parcel {key}", "may still succeed", f"run `entities inspect` on courier[{key}]")
+        check("a signal" in command(cluster, "entities", "inspect", "parcel", key), False, "whether the parent awaits a signal")
+    send(cluster, "POST", "services/flows/courier/kept/Release", {})
+    shows(cluster, "entities inspect parcel kept", "flow: succeeded")
+
+    shows(cluster, "entities fail parcel lost --reason fraud --abandon", "accepted")
+    shows(cluster, "dead-letters", "has 2 dead letters", "its parent parcel[lost]")
+    replay = start_command(cluster, "dead-letters", "replay", "--all")
+    check((replay.communicate()[0].splitlines()[-1], replay.returncode), ("flows: 0 replayed, 0 failed, 2 skipped", 0), "the replay of reports")
+    shows(cluster, "dead-letters discard --all", "2 discarded")
+
+
 if __name__ == "__main__":
     os.environ["UNDERSTUDY_TEST_SERVICE"] = "orders"
     with Cluster(ORDERS, SETTINGS.format("orders"), "a") as running:
@@ -127,3 +144,4 @@ if __name__ == "__main__":
     with Cluster(FLOWS, SETTINGS.format("flows"), "a") as running:
         running.start("a")
         test_request_without_reply(running)
+        test_child_that_refuses(running)

@@ -273,7 +273,8 @@ void request_scheduler::schedule_turn() {
   const auto& next = !refused_.empty()   ? refused_.front()
                      : !waiting_.empty() ? waiting_.front()
                                          : delayed_.front();
-  post_turn(*next.batch->owner, std::max(debt_ / handler_time_per_pause, duration{1}));
+  pause_ = debt_ / handler_time_per_pause;
+  post_turn(*next.batch->owner, std::max(pause_, duration{1}));
 }
 
 /// Continues in the actor of `owner`: with a new turn after a pause, or with the current turn if
@@ -284,7 +285,6 @@ void request_scheduler::post_turn(request_queue& owner, duration pause) {
   owner.actor_->after(pause, [this, number = ++turn_number_, pause] {
     if (number != turn_number_) return;
     if (pause > 0ns) {
-      pause_ = pause;
       has_served_clients_ = false;
       debt_ = {};
       waiting_.end_turn();
@@ -301,7 +301,8 @@ void request_scheduler::run_turn(request_queue& owner) {
     if (auto& next = *source.front().batch->owner; &next != &owner) return post_turn(next, 0ns);
     // A slow background handler would hold up the commits of the requests that have just run.
     const bool is_background = source.front_user() == background_user;
-    if (is_background && has_served_clients_) return post_turn(owner, pause_);
+    if (is_background && has_served_clients_ && pause_ > 0ns)
+      return post_turn(owner, std::exchange(pause_, 0ns));
     has_served_clients_ |= !is_background && &source == &waiting_;
     run_slice(source, slice_time - debt_);
   }

@@ -110,7 +110,7 @@ class request_scheduler {
   /// The handler time that no pause has made up for yet (a leaky bucket), as of `debt_at_`.
   duration debt_{0};
   time_point debt_at_;
-  duration pause_{0};                ///< The pause before the current turn.
+  duration pause_{0};                ///< The latest pause, or 0 once it has been repeated.
   bool has_served_clients_ = false;  ///< True once the current turn has run a client's request.
   /// Until this time, arriving batches may have waited in a socket while handlers held the loop.
   time_point congested_until_;

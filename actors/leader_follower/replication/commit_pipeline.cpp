@@ -167,11 +167,10 @@ void commit_pipeline::advance_commit() {
   });
   if (index && !backlog_.empty()) {
     while (!backlog_.empty() && backlog_.front().index <= *index) {
-      self_->group().commit_times.observe(self_->now() - backlog_.front().appended_at);
       commit_time_ = self_->now() - backlog_.front().appended_at;
+      self_->group().commit_times.observe(commit_time_);
       backlog_bytes_ -= backlog_.front().bytes;
-      backlog_entries_max_ = committable_entries(backlog_.front().ahead + 1,
-                                                 self_->now() - backlog_.front().appended_at,
+      backlog_entries_max_ = committable_entries(backlog_.front().ahead + 1, commit_time_,
                                                  self_->node().timing.request_timeout);
       backlog_.pop_front();
     }

@@ -323,6 +323,9 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   pending_batch* expired = nullptr;
   std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
+    // A refusal shows overload even if it is late, is inconclusive, or concerns a read.
+    if (reply.getReason() == message::Reason::OVERLOADED)
+      channel_.node().failures->record_response(group_);
     const request_sequence request{reply.getSequence()};
     auto* batch = batches_.find_pending(request);
     if (batch == nullptr || batch->session.value != replies.getSession()) continue;
@@ -366,7 +369,10 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
 
 void service_client::complete(pending_batch& batch, request_sequence request,
                               const outcome& result) {
-  report_outcome(channel_.node(), group_, batch, result);
+  // The failures of an impatient client say nothing about the cluster.
+  if (options_.timeout >= channel_.node().timing.request_timeout ||
+      result.kind == outcome_kind::done)
+    report_outcome(channel_.node(), group_, batch, result);
   batches_.complete(batch, request);
   on_outcome_(request, result);
 }

@@ -206,6 +206,7 @@ void heartbeat_monitor::tick() {
   node().ports.busy_heartbeat->on_loop_iteration();
   const auto delay = time - tick_due_;
   loop_delays_.observe(delay);
+  node().failures->record_busy_loop(delay, time, node().timing.request_timeout);
   if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
   if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
   follow_view();
@@ -344,7 +345,11 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
   // A node that runs a long task cannot send normal heartbeats, so count from the last busy
   // heartbeat.
   const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
-  if (time - last_busy < target.detector.silence(time)) target.detector.skip_interval(last_busy);
+  if (time - last_busy < target.detector.silence(time)) {
+    target.detector.skip_interval(last_busy);
+    node().failures->record_busy_loop(last_busy - target.last_contact.value_or(last_busy), time,
+                                      node().timing.request_timeout);
+  }
   const auto silence = target.detector.silence(time);
   const auto phi = target.detector.phi(time);
   if (silence < node().timing.heartbeat_timeout && phi < node().timing.phi_threshold) {

@@ -29,6 +29,7 @@ void request_failures::record_failure(const std::string& group, std::string_view
 
 void request_failures::record_silence(const std::string& group, time_point now, duration timeout) {
   const std::lock_guard lock{mutex_};
+  if (now < excused_until_) return;
   auto& series = silences_.try_emplace(group, silence{now, now}).first->second;
   if (now - series.last > silence_gap_timeouts * timeout) series.first = now;
   series.last = now;
@@ -40,6 +41,15 @@ void request_failures::record_response(const std::string& group) {
   const std::lock_guard lock{mutex_};
   silences_.erase(group);
   has_silences_ = !silences_.empty();
+}
+
+void request_failures::record_busy_loop(duration length, time_point now, duration timeout) {
+  // Between shorter tasks, the request scheduler tells the clients that their requests wait.
+  if (length < timeout / 10) return;
+  const std::lock_guard lock{mutex_};
+  excused_until_ = now + timeout;
+  silences_.clear();
+  has_silences_ = false;
 }
 
 std::vector<request_failures::failing_group> request_failures::current(time_point now,

@@ -36,6 +36,9 @@ class request_failures {
   void record_silence(const std::string& group, time_point now, duration timeout);
   /// Records a response to a write, which may be a refusal. Takes no lock while all groups respond.
   void record_response(const std::string& group);
+  /// Records that one task has occupied the event loop of this node or of a peer for `length`. A
+  /// long task, such as a slow handler, explains the missing responses, and so ends every series.
+  void record_busy_loop(duration length, time_point now, duration timeout);
 
   /// Returns the groups whose failures have not expired.
   std::vector<failing_group> current(time_point now, duration timeout) const;
@@ -55,6 +58,7 @@ class request_failures {
   mutable std::mutex mutex_;
   std::map<std::string, last_failure> failures_;
   std::map<std::string, silence> silences_;
+  time_point excused_until_;  ///< A write that fails earlier has waited for a busy event loop.
   std::atomic<bool> has_silences_ = false;
 };
 

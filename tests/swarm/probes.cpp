@@ -18,7 +18,7 @@ struct probe_result {
   /// A rejection for lack of room is a response: reads and deletes still work.
   bool is_served() const {
     return was_served || error.empty() || error.find("space") != error.npos ||
-           error.find("memory") != error.npos;
+           error.find("memory") != error.npos || error.find("overloaded") != error.npos;
   }
   std::string describe() const { return fmt::format("{} through {}: {}", group, node, error); }
 };

@@ -248,6 +248,16 @@ TEST_P(Truth, TheSignalsFollowTheResponsesWhileAllDisksHang) {
   EXPECT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
 }
 
+TEST_P(Truth, BusyPeersLeaveNoPartitionUnserved) {
+  operated_cluster run{options_for(GetParam(), 3, 1)};
+  for (const auto* name : {"b", "c"}) run.node(name).stall();
+  for (int i = 0; i < 3; ++i, run.world.run_for(1s)) run.add_to_all("a", 1);
+  const auto context = run.node("a").context();
+  const auto failing = context->failures->current(context->ports.clock->now(), 5s);
+  ASSERT_EQ(failing.size(), 1u);
+  EXPECT_FALSE(failing[0].is_unserved);
+}
+
 TEST(RequestFailures, LeaveAGroupUnservedOnlyAfterASeriesWithoutAResponse) {
   request_failures failures;
   const auto is_unserved_after_failure = [&](duration at) {

@@ -438,10 +438,13 @@ void request_scheduler::remove(request_queue& owner) {
 }
 
 progress_mark request_scheduler::progress(const request_queue& owner) const {
-  for (const auto& [key, batch] : batches_)
-    if (batch->owner == &owner && batch->waiting_count > 0)
-      return static_cast<std::uint64_t>(debt_at_.time_since_epoch().count());
-  return std::nullopt;
+  // Only the replacement of the turn's owner frees a lost turn. Other replicas merely wait for it.
+  const auto is_waiting = [&](const auto& each) {
+    return each.second->owner == &owner && each.second->waiting_count > 0;
+  };
+  if (turn_owner_ != nullptr ? turn_owner_ != &owner : std::ranges::none_of(batches_, is_waiting))
+    return std::nullopt;
+  return static_cast<std::uint64_t>(debt_at_.time_since_epoch().count());
 }
 
 /// Removes and returns the matching runs of all queues.

@@ -26,8 +26,10 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
 
   void schedule_check() {
     const auto& timeouts = self_.node().timing;
-    // Some stages advance only on the replica's heartbeats.
-    self_.after(std::max(timeouts.stall_timeout / samples_per_stall, timeouts.leader_heartbeat),
+    // Some stages advance only on the replica's heartbeats, which are rare while it is quiescent.
+    const auto limit = std::max<duration>(
+        {timeouts.stall_timeout, timeouts.heartbeat_timeout, std::chrono::seconds{2}});
+    self_.after(std::max<duration>(limit / samples_per_stall, timeouts.leader_heartbeat),
                 [watch = shared_from_this()] { watch->check(); });
   }
 

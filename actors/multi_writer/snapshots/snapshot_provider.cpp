@@ -10,6 +10,8 @@ namespace understudy::multi_writer {
 namespace {
 
 constexpr duration receiver_timeout = std::chrono::seconds{10};
+/// A receiver that sends heartbeats but stores nothing must not fill the sender's disk.
+constexpr duration catch_up_pin_max = std::chrono::minutes{10};
 
 }  // namespace
 
@@ -61,7 +63,11 @@ void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_
 bool snapshot_provider::is_needed(node_id receiver, const transfer& current,
                                   const peer_table& peers) const {
   if (is_paused_for(receiver)) return false;
-  if (current.upload->is_active()) return self_.now() - current.last_contact <= receiver_timeout;
+  const auto elapsed = self_.now() - current.last_contact;
+  if (current.upload->is_active()) return elapsed <= receiver_timeout;
+  if (current.upload->current_state() != snapshot_upload::state::installed ||
+      elapsed > catch_up_pin_max)
+    return false;
   return std::ranges::any_of(peers.all(), [&](const peer_state& each) {
     return each.id == receiver && peers.is_reachable(each) && !each.disk_full &&
            !each.durable_vector.covers(current.catch_up_vector);

@@ -19,6 +19,8 @@ namespace understudy::raft {
 
 namespace {
 
+constexpr const char* leader_disk_full_text =
+    "no space left on the leader's disk, free some space: reads and deletes still work";
 constexpr const char* backlog_full_text =
     "the writes that wait for their commit have reached their limit, which follows memory_max: "
     "send fewer large writes at a time";
@@ -35,6 +37,14 @@ bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
   const auto large_share = std::max(backlog_bytes_max / 4, large_share_bytes_min);
   return limits.is_overloaded() || (bytes > small_write_bytes_max &&
                                     limits.available_bytes + large_share <= backlog_bytes_max);
+}
+
+/// On a full disk, delete-only requests may use a reserve, because deleting is how users free
+/// space. Writes without effect, such as polling for a lock, must leave enough of the reserve
+/// unused.
+bool may_use_disk_reserve(const request_view& view, std::size_t bytes, const batch_limits& limits) {
+  return view.counts_as_delete() && bytes < limits.reserve_bytes &&
+         (view.has_changes() || limits.has_spare_reserve);
 }
 
 /// Returns a hash of the request's type and body. See idempotent_outcome::fingerprint.
@@ -286,16 +296,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   if (total_bytes > limits.request_bytes)
     return reject(session, sequence,
                   {message::Reason::FAILED, too_large_message(total_bytes, limits.request_bytes)});
-  // On a full disk, delete-only requests may use a reserve, because deleting is how users free
-  // space. Writes without effect, such as polling for a lock, must leave enough of the reserve
-  // unused.
-  const bool frees_space = view.counts_as_delete() && total_bytes < limits.reserve_bytes &&
-                           (view.has_changes() || limits.has_spare_reserve);
-  if (limits.disk_full && !frees_space)
-    return reject(
-        session, sequence,
-        {message::Reason::DISK_FULL,
-         "no space left on the leader's disk, free some space: reads and deletes still work"});
+  if (limits.disk_full && !may_use_disk_reserve(view, total_bytes, limits))
+    return reject(session, sequence, {message::Reason::DISK_FULL, leader_disk_full_text});
   if (auto refused = check_room(node_, view, request.getType(), limits))
     return reject(session, sequence, std::move(*refused));
   if (next_index > limits.last_timely_index &&

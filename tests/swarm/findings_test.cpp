@@ -58,7 +58,7 @@ TEST(Findings, ACallIsRejectedIfItsSingletonStartsJustBeforeTheDeadline) {
   EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
 }
 
-TEST(Findings, ANewVoterWhoseLogLacksItsPromotionIsNotReady) {
+TEST(Findings, AVoterWhoseLogLacksItsPromotionIsNotReady) {
   choices draw{962'279};
   EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
 }

@@ -86,8 +86,7 @@ class trial {
     if (!plan_.slow_leader && plan_.faults.empty() && plan_.disk_slowdowns.empty())
       forbid_slow_nodes();
     run_storm();
-    if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0)
-      check_truth();
+    if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0) check_truth();
     heal();
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     check_truth();

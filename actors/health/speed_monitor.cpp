@@ -13,9 +13,6 @@ using namespace std::chrono_literals;
 constexpr auto round_trip_metric = "understudy_round_trip_seconds";
 constexpr int first_hold_timeouts = 10;  // In election timeouts.
 constexpr std::uint64_t ticks_per_evaluation = link_meter::block_samples / 4;
-/// The bandwidth is unknown, so any traffic that would queue on a link of 1 Mbit/s explains a
-/// delay.
-constexpr duration narrow_link_time_per_byte = 8us;
 
 std::uint32_t wrapped_micros(duration time) {
   return static_cast<std::uint32_t>(time / 1us);
@@ -58,7 +55,7 @@ speed_monitor::speed_monitor(const node_context& node)
 /// Includes the delay of the next tick, because heartbeats may be handled first after a pause. A
 /// frame waits for the event loop several times: to be read, handled and written.
 duration speed_monitor::own_delay() const {
-  return send_backlog_ +
+  return traffic_.backlog() +
          4 * std::max({loop_delays_[0], loop_delays_[1], node_.ports.clock->now() - tick_due_});
 }
 
@@ -117,11 +114,8 @@ bool speed_monitor::tick() {
   const auto now = node_.ports.clock->now();
   if (++ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
   loop_delays_[1] = std::max(loop_delays_[1], now - tick_due_);
+  traffic_.add(node_.speeds->take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
   tick_due_ = now + node_.timing.heartbeat;
-  const auto sent = static_cast<std::int64_t>(node_.speeds->take_sent_bytes());
-  send_backlog_ = std::min<duration>(std::max(send_backlog_ - node_.timing.heartbeat, duration{}) +
-                                         sent * narrow_link_time_per_byte,
-                                     2 * node_.timing.request_timeout);
   if (node_.ports.disk) syncs_.add(node_.ports.disk->activity(), now);
   return ticks_ % ticks_per_evaluation == 0 && evaluate();
 }
@@ -142,6 +136,7 @@ bool speed_monitor::evaluate() {
   nodes[node_.id] = own_;
 
   auto speeds = judge_.judge(nodes, node_.id, now);
+  if (ticks_ % link_meter::block_samples == 0) traffic_.end_block(own_, judge_.majority());
   for (auto& [id, speed] : speeds) speed.sync = nodes[id].sync.high;
   speeds[node_.id].round_trip = own_.round_trip.high;
   for (auto& [id, other] : peers_) {

@@ -54,8 +54,7 @@ class speed_monitor {
   time_point tick_due_;
   /// The longest delay of a tick, in the previous and in the current block of ticks.
   std::array<duration, 2> loop_delays_{};
-  /// The time for which this node's traffic would still occupy a narrow link.
-  duration send_backlog_{};
+  traffic_meter traffic_{2 * node_.timing.request_timeout};
 };
 
 }  // namespace understudy

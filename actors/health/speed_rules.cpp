@@ -154,6 +154,27 @@ duration link_meter::expected_round_trip() const {
   return std::max(rise_, times().round_trip.high);
 }
 
+void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
+  const auto bytes = static_cast<double>(sent_bytes);
+  const auto needed =
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / proven_rate_});
+  backlog_ = std::clamp(backlog_ + needed - elapsed, duration{}, backlog_max_);
+  block_bytes_ += bytes;
+  block_length_ += elapsed;
+}
+
+/// The times lag by up to a block, so they vouch only for the rate of the previous block.
+void traffic_meter::end_block(const node_times& own, const node_times& majority) {
+  if (own.jitter.is_measured() && own.jitter.high <= much_slower_margin &&
+      !is_much_slower(own.round_trip.high, majority.round_trip.high)) {
+    proven_rate_ = std::max(proven_rate_, previous_rate_);
+    backlog_ = {};
+  }
+  previous_rate_ = block_bytes_ / block_length_.count();
+  block_bytes_ = 0;
+  block_length_ = {};
+}
+
 void sync_meter::add(const disk_activity& total, time_point now) {
   constexpr duration time_per_byte{100};  // Any working disk writes 10 MB/s.
   constexpr std::chrono::seconds idle_after{10};

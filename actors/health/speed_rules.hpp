@@ -80,6 +80,27 @@ class sync_meter {
   std::array<time_range, 3> seconds_;  ///< The mean sync time of the last seconds with a sync.
 };
 
+/// Estimates the delay that a node's own traffic can explain. The bandwidth is unknown, but is at
+/// least the highest rate that the links have carried without a delay.
+class traffic_meter {
+ public:
+  explicit traffic_meter(duration backlog_max) : backlog_max_(backlog_max) {}
+
+  void add(std::uint64_t sent_bytes, duration elapsed);
+  /// Call once per link_meter::block_samples heartbeats, with the current times.
+  void end_block(const node_times& own, const node_times& majority);
+  /// Returns the time for which the traffic would still occupy links of that bandwidth.
+  duration backlog() const { return backlog_; }
+
+ private:
+  duration backlog_max_;
+  duration backlog_{};
+  double proven_rate_ = 125'000;  ///< In bytes per second. Any working link carries 1 Mbit/s.
+  double previous_rate_ = 0;
+  double block_bytes_ = 0;
+  std::chrono::duration<double> block_length_{};
+};
+
 /// Applies the rule, and remembers the relapses of each node.
 class speed_judge {
  public:

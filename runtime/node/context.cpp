@@ -55,8 +55,9 @@ backlog_registration node_context::inspect_backlog(std::string_view what,
 
 errc node_context::send(node_id to, const frame& f) const {
   if (to == id) return registry->deliver(f) ? errc::none : errc::unreachable;
-  speeds->count_sent(f.size());
-  return ports.network->send(to, f);
+  const auto sent = ports.network->send(to, f);
+  if (sent == errc::none) speeds->count_sent(f.size());
+  return sent;
 }
 
 }  // namespace understudy

@@ -106,6 +106,23 @@ TEST(SpeedRules, DoubleTheHoldDownTimeWithEachRelapse) {
   EXPECT_EQ(relapse(), 10);
 }
 
+TEST(SpeedRules, OnlyUnprovenTrafficExplainsADelay) {
+  const node_times fast{.jitter = {0ms, 1ms}, .round_trip = {1ms, 1ms}};
+  const node_times queued{.jitter = {0ms, 1ms}, .round_trip = {0ms, 300ms}};
+  traffic_meter meter{10s};
+  const auto backlog_ms = [&](std::uint64_t bytes_per_tick, const node_times& own) {
+    for (std::size_t tick = 1; tick <= 5 * link_meter::block_samples; ++tick) {
+      meter.add(bytes_per_tick, 100ms);
+      if (tick % link_meter::block_samples == 0) meter.end_block(own, fast);
+    }
+    return meter.backlog() / 1ms;
+  };
+  EXPECT_EQ(backlog_ms(1'000'000, queued), 10'000);
+  EXPECT_EQ(backlog_ms(1'000'000, fast), 0);
+  EXPECT_EQ(backlog_ms(1'000'000, queued), 0);
+  EXPECT_EQ(backlog_ms(2'000'000, queued), 10'000);
+}
+
 TEST(SpeedTable, PrefersNearNodesThatAreNotImpaired) {
   const node_id a{1}, b{2}, c{3}, d{4};
   speed_table table;

@@ -85,11 +85,26 @@ duration election_timeout_min(const role_base& self) {
   return self.node().timing.election_timeout_min;
 }
 
+/// Returns false if cut links keep `node` from winning an election. Its attempt would still depose
+/// the leader, and the next leader would know nothing of the failure.
+bool reaches_voter_majority(const role_base& self, node_id node) {
+  const auto& links = *self.node().links;
+  if (!links.has_cut_links()) return true;
+  const auto deaf = links.deaf_to(node);
+  const auto voters = self.configuration().voters();
+  const auto reached = std::ranges::count_if(voters, [&](node_id voter) {
+    return std::ranges::count(deaf, voter) == 0 &&
+           std::ranges::count(links.reporters_deaf_to(voter), node) == 0;
+  });
+  return 2 * reached > std::ssize(voters);
+}
+
 bool is_eligible_leader(leader_actor* self, node_id node) {
   if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
   return f != nullptr && f->counts_for_quorum() && !f->disk.is_full() && f->sync.is_in_sync() &&
-         self->now() - f->contact.last_reply_at() < election_timeout_min(*self);
+         self->now() - f->contact.last_reply_at() < election_timeout_min(*self) &&
+         reaches_voter_majority(*self, node);
 }
 
 /// Returns true if the group has a preferred leader: the service has several partitions, or

@@ -2,6 +2,7 @@
 
 #include "actors/leader_follower/election/leadership_transfer.hpp"
 #include "actors/leader_follower/membership/move_rules.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "actors/leader_follower/recovery/frozen.hpp"
 #include "actors/replica/leader_tracker.hpp"
 #include "actors/replica/replica_position.hpp"
@@ -143,6 +144,14 @@ void role_base::on_late_message(const local_message& msg) {
   const auto* f = msg.get<frame>();
   if (f == nullptr) return defer_to_next_role(msg);
   if (!transition_) return;
+  // A leader with a stalled disk has withdrawn its claim, and may never end.
+  if (const auto head = f->head(); role_ == role::leader && !is_leader() &&
+                                   head.from.node == node().id &&
+                                   (f->type() == capnp::typeId<message::SubmitBatch>() ||
+                                    f->type() == capnp::typeId<message::OpenSession>())) {
+    post(supervisor(), proxied_request{*f, {head.from.node, head.from.actor, head.epoch}});
+    return;
+  }
   // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
   // the disk may take, the request could be executed after its reply had been sent and lost.
   if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)

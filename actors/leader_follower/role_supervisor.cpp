@@ -80,6 +80,8 @@ caf::behavior role_supervisor::make_behavior() {
                    {[this](const leader_update& update) { on_leader_update(update); },
                     [this](const proxied_request& proxied) {
                       if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
+                      // A role that waits for its disk asks only to track the leader.
+                      if (proxied.request.empty()) return tracker_.activate();
                       // A client answers each notice with OpenSession until it has a session.
                       if (!tracker_.is_confirmed() &&
                           proxied.request.type() != capnp::typeId<message::OpenSession>())

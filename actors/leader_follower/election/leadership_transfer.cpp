@@ -2,6 +2,7 @@
 
 #include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/leader_follower/leader.hpp"
+#include "actors/leader_follower/reads/follower_reads.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 
@@ -31,7 +32,8 @@ bool has_successor(leader_actor* self) {
 }
 
 /// Names the disk in the status until its log advances beyond `durable`. The role cannot end before
-/// that either, so a leader that has stepped down also withdraws its claim here.
+/// that either, so a leader that has stepped down also withdraws its claim here, and lets its
+/// supervisor find the next leader for the local clients.
 void watch_stalled_disk(leader_actor* self, log_index durable, time_point since) {
   if (self->log().durable_index() != durable) return;
   const auto& node = self->node();
@@ -41,7 +43,10 @@ void watch_stalled_disk(leader_actor* self, log_index durable, time_point since)
   node.notices->replace("stalled disk", {{.reason = reason,
                                           .next_step = "check or replace the disk of " + node.name,
                                           .expires_at = self->now() + 2 * interval}});
-  if (self->is_ending() && self->leader() == node.id) self->announce_leader({}, reason);
+  if (self->is_ending()) {
+    if (self->is_leader()) self->announce_leader({}, reason);
+    post(node.registry->find(self->group().replica), proxied_request{});
+  }
   self->after(interval, [self, durable, since] { watch_stalled_disk(self, durable, since); });
 }
 

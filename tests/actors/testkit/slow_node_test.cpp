@@ -63,6 +63,10 @@ TEST_F(SlowNode, AStoppedDiskMovesTheLeadershipWithinTheRequestTimeout) {
   write_for(timing::profile("wan")->request_timeout);
   EXPECT_NE(cluster->leader(), first);
   expect_notice("has been stalled");
+  auto local = cluster->client_at(first).call<counter::Add, counter::Total>(
+      [](auto add) { add.setAmount(1); });
+  cluster->advance(3s);
+  EXPECT_TRUE(local.done());
 }
 
 TEST_F(SlowNode, TheLeadershipDoesNotReturnToALossyNode) {

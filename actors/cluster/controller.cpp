@@ -56,6 +56,20 @@ void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices
   }
 }
 
+/// Reports a removal that cannot end. The command checks the number of nodes, but a later recovery
+/// may remove the node that was to take over.
+void add_blocked_removal(const cluster_view& view, std::vector<notice>& notices) {
+  const auto leaving = std::ranges::find(view.nodes, node_membership::leaving, &peer::membership);
+  if (leaving == view.nodes.end()) return;
+  const auto active = std::ranges::count(view.nodes, node_membership::active, &peer::membership);
+  for (const auto& [name, group] : view.placements)
+    if (group.kind != group_kind::lease && name != metadata_group_name && !view.is_dropped(name) &&
+        std::cmp_greater(group.replication_factor, active))
+      return notices.push_back({leaving->name + " cannot leave, because " + name + " needs " +
+                                    std::to_string(group.replication_factor) + " nodes",
+                                "add one with run --join, or run nodes undrain " + leaving->name});
+}
+
 class controller final : public node_actor {
  public:
   using node_actor::node_actor;
@@ -340,6 +354,7 @@ class controller final : public node_actor {
       notices.push_back(
           {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
     add_missing_replicas(state_->view, notices);
+    add_blocked_removal(state_->view, notices);
     if (state_->view.are_moves_paused)
       notices.push_back(
           {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});

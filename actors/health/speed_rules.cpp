@@ -114,7 +114,8 @@ void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost
                           std::max(round_trip, measured_time_min)};
   // One gap of any length is an outage, and does not prove jitter.
   for (auto left = std::min<std::uint64_t>(lost, late_samples_min - 1); left > 0; --left)
-    add_sample({sample.low + tcp_retransmission_min, sample.high + tcp_retransmission_min});
+    add_sample({std::max(round_trip + tcp_retransmission_min - own_delay, duration{}),
+                sample.high + tcp_retransmission_min});
   add_sample(sample);
 
   if (rise_samples_left_ > 0 && --rise_samples_left_ == 0) rise_ = {};

@@ -180,7 +180,7 @@ class startup_recovery {
       return flushed.error();
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
-    if (load_error == errc::corrupted) return rebuild(recovery.error().text, false);
+    if (load_error == errc::corrupted) return replace_recovery_state(recovery.error().text);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
     if (recovery) limits_.log.tail_state = unsynced_tail_of(*ports_.disk, *recovery);
     if (recovery && recovery->diverged) {
@@ -203,7 +203,7 @@ class startup_recovery {
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                            !(*opened)->log->last_index().is_none()));
     maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
-    const bool empty = (*opened)->log->disk_bytes() == 0 && (*opened)->applied.is_none();
+    const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
       return rebuild(directory_ + ": the change log is missing", false);
@@ -211,6 +211,18 @@ class startup_recovery {
   }
 
  private:
+  static bool is_empty(const replica_store& store) {
+    return store.log->disk_bytes() == 0 && store.applied.is_none();
+  }
+
+  /// A damaged file beside an empty log says no more than an empty directory. If the replica
+  /// recovered, its peers would conclude that the group exists, and no replica would create it.
+  result<std::unique_ptr<replica_store>> replace_recovery_state(const std::string& damage) {
+    auto rebuilt = rebuild(damage, false);
+    if (!rebuilt || !is_empty(**rebuilt)) return rebuilt;
+    return initialize(std::move(*rebuilt), true);
+  }
+
   /// Updates an existing recovery state after a possible power loss or rollback. The log on disk is
   /// synced at this point. The current boot id is persisted before the replica can acknowledge any
   /// further unsynced entry.

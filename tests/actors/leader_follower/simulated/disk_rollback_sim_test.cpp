@@ -3,6 +3,7 @@
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/manifest.hpp"
 #include "tests/actors/leader_follower/simulated/sim_cluster.hpp"
 
 #include <gtest/gtest.h>
@@ -186,6 +187,19 @@ TEST(CopiedDirectory, FromBeforeTheFirstStartOfTheGroupCountsAsEmpty) {
     world.node(name).start();
   }
   EXPECT_TRUE(cluster.wait_for_leader(5s));
+}
+
+TEST(DamagedRecoveryState, DoesNotPreventTheFirstStartOfAGroup) {
+  sim_cluster cluster{{.seed = test_seed()}};
+  for (const auto* name : {"a", "b", "c"}) cluster.sim().node(name).kill();
+  cluster.sim().node("b").start();
+  cluster.sim().run_for(1s);
+  ASSERT_TRUE(cluster.sim().node("b").stop());
+  ASSERT_TRUE(
+      write_manifest(*cluster.disk_of("b"), "lists/MANIFEST", [](auto to) { to.setClusterId(8); }));
+  for (const auto* name : {"a", "b", "c"}) cluster.sim().node(name).start();
+  cluster.sim().run_for(5s);
+  EXPECT_TRUE(load_recovery_state(*cluster.disk_of("b"), "lists/MANIFEST")->counts_for_quorum());
 }
 
 }  // namespace

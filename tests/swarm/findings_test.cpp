@@ -80,6 +80,16 @@ TEST(Findings, TheSignalsAreTrueWhileADiskHangs) {
   expect_no_finding(plan, 1);
 }
 
+TEST(Findings, TheVerdictNamesARemovalThatARecoveryHasLeftWithoutASuccessor) {
+  choices draw{982'822};
+  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
+}
+
+TEST(Findings, TheHeartbeatsThatABusyNodeSkipsDoNotMakeItSlow) {
+  choices draw{991'096};
+  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
+}
+
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};

@@ -225,6 +225,12 @@ std::string find_overdraft(deployment& cluster, duration limit) {
   constexpr auto use = memory_use::replication;
   constexpr std::size_t room = 128u << 10;
   if (cluster.config().find_service("kv") == nullptr) return {};
+  // Asynchronous writes that were accepted earlier may not be committed yet.
+  for (const auto& name : cluster.reachable()) {
+    const auto account = memory_account_of(&*cluster.world().node(name).context());
+    if (!cluster.world().run_until([&] { return account->held(use) == 0; }, limit))
+      return name + " does not commit its writes";
+  }
   const auto nodes = cluster.reachable();
   std::deque<memory_claim> ballasts;
   for (const auto& name : nodes) {

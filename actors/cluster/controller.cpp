@@ -6,6 +6,7 @@
 #include "actors/cluster/controller_rules.hpp"
 #include "actors/cluster/move_watchdog.hpp"
 #include "actors/cluster/room_rules.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -56,18 +57,30 @@ void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices
   }
 }
 
-/// Reports a removal that cannot end. The command checks the number of nodes, but a later recovery
-/// may remove the node that was to take over.
-void add_blocked_removal(const cluster_view& view, std::vector<notice>& notices) {
-  const auto leaving = std::ranges::find(view.nodes, node_membership::leaving, &peer::membership);
-  if (leaving == view.nodes.end()) return;
-  const auto active = std::ranges::count(view.nodes, node_membership::active, &peer::membership);
-  for (const auto& [name, group] : view.placements)
-    if (group.kind != group_kind::lease && name != metadata_group_name && !view.is_dropped(name) &&
-        std::cmp_greater(group.replication_factor, active))
-      return notices.push_back({leaving->name + " cannot leave, because " + name + " needs " +
-                                    std::to_string(group.replication_factor) + " nodes",
-                                "add one with run --join, or run nodes undrain " + leaving->name});
+/// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
+/// over, but a recovery may since have removed them, or a restart may have set their priority to 0.
+void add_blocked_departure(const cluster_view& view, std::vector<notice>& notices) {
+  std::vector<const peer*> active, departing;
+  for (const auto& each : view.nodes)
+    (each.membership == node_membership::active ? active : departing).push_back(&each);
+  const bool has_successor = std::ranges::any_of(active, [&view](const peer* each) {
+    return !each->is_witness && raft::rules::priority_of(each->id, view.priorities) > 0;
+  });
+  const auto barred = std::ranges::find(active, false, &peer::is_witness);
+  for (const auto* node : departing)
+    for (const auto& [name, group] : view.placements) {
+      if (group.kind == group_kind::lease || name == metadata_group_name || view.is_dropped(name))
+        continue;
+      const auto report = [&, &service = name](const std::string& need, const std::string& advice) {
+        notices.push_back({node->name + " cannot leave, because " + service + " needs " + need,
+                           advice + ", or run nodes undrain " + node->name});
+      };
+      if (group.replication_factor > active.size())
+        return report(std::to_string(group.replication_factor) + " nodes",
+                      "add one with run --join");
+      if (group.kind == group_kind::raft && !has_successor && barred != active.end())
+        return report("a leader", "raise the priority of " + (*barred)->name + " above 0");
+    }
 }
 
 class controller final : public node_actor {
@@ -354,7 +367,7 @@ class controller final : public node_actor {
       notices.push_back(
           {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
     add_missing_replicas(state_->view, notices);
-    add_blocked_removal(state_->view, notices);
+    add_blocked_departure(state_->view, notices);
     if (state_->view.are_moves_paused)
       notices.push_back(
           {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});

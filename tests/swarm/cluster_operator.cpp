@@ -388,6 +388,7 @@ void cluster_operator::follow_advice() {
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);
     const bool is_named =
+        status.find("raise the priority of " + name + " above 0") != status.npos ||
         status.find("only " + name + ", which cannot lead") != status.npos ||
         status.find(name +
                     " cannot add its new services to the cluster: no active node may lead") !=

@@ -80,8 +80,15 @@ TEST(Findings, TheSignalsAreTrueWhileADiskHangs) {
   expect_no_finding(plan, 1);
 }
 
-TEST(Findings, TheVerdictNamesARemovalThatARecoveryHasLeftWithoutASuccessor) {
-  choices draw{982'822};
+TEST(Findings, TheVerdictNamesARemovalThatHasLostItsSuccessor) {
+  for (const auto seed : {982'822u, 1'001'723u, 1'002'006u}) {
+    choices draw{seed};
+    EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "") << seed;
+  }
+}
+
+TEST(Findings, TheVerdictIsNotHealthyWhileClusterCommandsTimeOut) {
+  choices draw{1'002'417};
   EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
 }
 

@@ -170,6 +170,8 @@ def check_router_and_singleton():
     for program, tables, service, request in [(ECHO, '[service.echo]\nreplication = "none"', "echo", "Echo"),
                                               (DESK, "", "tickets", "Take")]:
         with cluster(program, tables, "ab") as nodes:
+            if program == DESK:  # The first lease can take longer than a request may wait.
+                wait_for("an instance", lambda: any(sum(each.values("understudy_singleton_starts_total")) for each in nodes))
             for each in nodes:
                 each.call(f"{service}/{request}", "{}")
                 each.call(f"{service}/{request}", "not JSON", 400)

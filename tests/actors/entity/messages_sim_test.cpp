@@ -107,22 +107,39 @@ TEST(Messages, LeaveOnlyAfterTheSendersCommit) {
   EXPECT_EQ(cluster.state<archive>("to").getCount(), 150u);
 }
 
+// The receiver's leader reaches only the sender's leader, and then both crash. Each node is tried,
+// because any of them may lead the receiver.
 TEST(Messages, AreErasedOnlyAfterTheReceiversCommit) {
-  courier_cluster cluster{{.configure = [](us::cluster_config& config) {
-    config.services.push_back({.name = "second", .acknowledge = us::acknowledgement::async});
-  }}};
-  for (const auto& name : cluster.nodes()) {
-    // One node at a time has the only fast disk, and at some point that node leads the receiver.
-    for (const auto& other : cluster.nodes())
-      cluster.node(other).disk().set_slowdown(other == name ? 1 : 30);
-    for (int i = 0; i < 10; ++i)
-      cluster.call_source<Emit>("from", [](auto request) {
-        request.setTo("to");
-        request.setToArchive(true);
-      });
-  }
-  cluster.run_liveness_phase();
-  EXPECT_EQ(cluster.state<archive>("to").getCount(), 30u);
+  for (const std::string sender : {"a", "b"})
+    for (const std::string receiver : {"a", "b", "c", "d", "e"}) {
+      if (receiver == sender) continue;
+      us::cluster_options options{
+          .nodes = 5, .configure = [](us::cluster_config& config) {
+            config.services.push_back(
+                {.name = "second", .acknowledge = us::acknowledgement::async});
+          }};
+      options.timing = *us::timing::profile("wan");
+      courier_cluster cluster{options};
+      ASSERT_TRUE(cluster.transfer_leadership(sender));
+      const auto emit = [&] {
+        const auto fill = [](auto request) {
+          request.setTo("to");
+          request.setToArchive(true);
+        };
+        ASSERT_TRUE(
+            cluster.client_at(sender).call<Emit>(us::ref<source>{"from"}, fill).wait().done());
+      };
+      emit();
+      cluster.advance(10s);
+      for (const auto& other : cluster.nodes())
+        if (other != sender && other != receiver) cluster.network().cut(receiver, other);
+      emit();
+      cluster.advance(1s);
+      for (const auto& name : {sender, receiver}) cluster.node(name).crash();
+      cluster.advance(15s);
+      cluster.run_liveness_phase(60s);
+      EXPECT_EQ(cluster.state<archive>("to").getCount(), 2u) << sender << receiver;
+    }
 }
 
 // A fan-out waits for a backlog of 1 MiB, which includes the delivered messages.

@@ -19,13 +19,12 @@ class backlog_meter {
                          duration request_timeout) {
     // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
     const duration wait_max = request_timeout / 20;
-    if (waiting == 0 || since_ == time_point::max()) pause(now, request_timeout);
+    if (waiting == 0) *this = {};
     if (waiting == 0 || done == 0) return {};
     done_ += static_cast<std::int64_t>(done);
     since_ = std::min(since_, now);
     if (now - since_ >= wait_max) {
       const auto length = now - std::exchange(since_, now);
-      measured_at_ = now;
       previous_ = std::exchange(latest_, {length, length / std::exchange(done_, 0)});
     }
     const auto& faster = latest_.per_item < previous_.per_item ? latest_ : previous_;
@@ -39,15 +38,6 @@ class backlog_meter {
     duration per_item{0};
   };
 
-  /// Rejections empty the queue. Without its rate, the meter would then admit everything for two
-  /// intervals, so the rate outlasts an empty queue.
-  void pause(time_point now, duration rate_lifetime) {
-    since_ = time_point::max();
-    done_ = 0;
-    if (now - measured_at_ > rate_lifetime) *this = {};
-  }
-
-  time_point measured_at_;
   time_point since_ = time_point::max();
   std::int64_t done_ = 0;
   interval latest_, previous_;

@@ -301,9 +301,10 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
     const auto queue = work.effects.find(destination);
     const auto count =
         queue == work.effects.end() ? 0 : queue->second.size() - queue->second.failed_count();
-    const auto until = meters_[{id.first, destination}].on_progress(
+    const auto allowance = meters_[{id.first, destination}].on_progress(
         relay_.now(), 1, count - std::min(count, slots), relay_.node().timing.request_timeout);
-    if (effect.getWantsAnswer()) work.mark_overloaded(effect.getSender().getName(), until);
+    if (allowance && effect.getWantsAnswer())
+      work.admission.set(effect.getSender().getName(), destination, *allowance);
   });
 }
 

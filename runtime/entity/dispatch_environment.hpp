@@ -59,8 +59,9 @@ class dispatch_environment {
   virtual std::uint64_t aside_bytes() const { return 0; }
   /// See work_index::backlog_bytes().
   virtual std::uint64_t backlog_bytes(const std::string&, bool /*is_effect*/) const { return 0; }
-  /// See partition_work::overloaded_until.
-  virtual bool is_overloaded(const std::string& /*entity*/) const { return false; }
+  /// See flow_admission.
+  virtual bool admits_request(const std::string& /*entity*/) const { return true; }
+  virtual void count_opened_request(const std::string& /*entity*/) {}
   virtual crash_verdict verdict(work_id) const { return crash_verdict::run; }
   /// Calls `handler`, and attributes a crash or a stall to `work`. 0 stands for a client's request.
   virtual void supervise(work_id, const char* /*label*/, kj::FunctionParam<void()> handler) {

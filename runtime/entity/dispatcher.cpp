@@ -150,16 +150,16 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
     if (!mutant(bug::open_request_retry_executed) && find_late_reply(input, input.request_id, late))
       return;
   }
-  if (to.handler->has_responder && environment_.is_overloaded(to.entity->name))
+  if (to.handler->has_responder && !environment_.admits_request(to.entity->name))
     throw overload_error{"the service is overloaded: the earlier messages or effects of " +
                          to.entity->name + " wait too long for their turn; retry later"};
   small_message_builder immediate;
   const auto result = run_with(immediate);
   late.setId(result.request_id);
   if (result.request_id.empty() || result.reply)
-    late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
-  else
-    find_late_reply(input, result.request_id, late);  // A flow may have ended already.
+    return late.setReply(data_of(result.reply ? *result.reply : to_bytes(immediate)));
+  find_late_reply(input, result.request_id, late);  // A flow may have ended already.
+  if (late.isOpen()) environment_.count_opened_request(to.entity->name);
 }
 
 bool dispatcher::find_late_reply(const handler_input& input, std::string_view id,

@@ -42,10 +42,14 @@ std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity
   return service->partition_of_entity(entity.name, key);
 }
 
-bool node_environment::is_overloaded(const std::string& entity) const {
-  return host_.node().ports.clock->now() <
-         owner_.index.with(
-             partition_, [&](auto& work) { return work.overloaded_until[entity]; });
+bool node_environment::admits_request(const std::string& entity) const {
+  const auto now = host_.node().ports.clock->now();
+  return owner_.index.with(partition_,
+                           [&](auto& work) { return work.admission.admits(entity, now); });
+}
+
+void node_environment::count_opened_request(const std::string& entity) {
+  owner_.index.with(partition_, [&](auto& work) { work.admission.count_opened(entity); });
 }
 
 void node_environment::supervise(work_id work, const char* label,

@@ -23,7 +23,8 @@ class node_environment final : public dispatch_environment {
   std::uint64_t backlog_bytes(const std::string& destination, bool is_effect) const override {
     return owner_.index.backlog_bytes(partition_, destination, is_effect);
   }
-  bool is_overloaded(const std::string& entity) const override;
+  bool admits_request(const std::string& entity) const override;
+  void count_opened_request(const std::string& entity) override;
   crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
   void supervise(work_id work, const char* label, kj::FunctionParam<void()> handler) override;
   rejection explain_exception(const detail::handler_info& handler,

@@ -197,8 +197,14 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
         work.channels.erase(std::string{key.name});
       return backlog.count > 0;
     }
-    case section::message: update_kept_message(work, key.name, value, get); [[fallthrough]];
-    case section::request: update_tally(work.tally, key, value); return false;
+    case section::message:
+      update_kept_message(work, key.name, value, get);
+      update_tally(work.tally, key, value);
+      return false;
+    case section::request:
+      if (!value) work.admission.count_closed(key.name.substr(0, key.name.find('\0')));
+      update_tally(work.tally, key, value);
+      return false;
     case section::timer: update_tally(work.tally, key, value); [[fallthrough]];
     case section::job:
       update_timer(work, scheduled_name(key.section, key.name), value);

@@ -10,9 +10,9 @@
 /// The index says where to look, and each request of the relay checks the records again. Only the
 /// recent messages of a leader are taken as they are; see work_index::next_messages(). Thread-safe.
 
+#include "runtime/entity/flow_admission.hpp"
 #include "runtime/entity/flow_tally.hpp"
 #include "runtime/entity/work_tally.hpp"
-#include "runtime/ports/clock.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/record_kinds.hpp"
 #include "runtime/storage/state/record_bytes.hpp"
@@ -117,14 +117,8 @@ struct partition_work {
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
   std::map<std::string, std::set<std::uint64_t>> unknown_entity_types = {};
   std::string park_rules = {};  ///< The serialized ParkRules, or empty.
-  /// By entity type: until when the sends that it awaits have too long a backlog
-  /// (backlog_meter.hpp).
-  std::map<std::string, time_point> overloaded_until = {};
+  flow_admission admission = {};
 
-  void mark_overloaded(const std::string& entity, time_point until) {
-    auto& known = overloaded_until[entity];
-    known = std::max(known, until);
-  }
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
   }

@@ -140,6 +140,30 @@ TEST(Orders, AreRejectedEarlyIfTheBankIsSlowButNotIfItIsDown) {
   }
 }
 
+// Each order needs two attempts of 40 ms, so 16 slots finish 200 orders per second, and 2,000
+// arrive. An order reaches the partners only three commits after its admission.
+TEST(Orders, FinishWithinASecondUnderOverload) {
+  us::simulated_cluster cluster{{.timing = *us::timing::profile("lan")}, orders};
+  open_shop(cluster);
+  cluster.probe(us::ref<partners>{}).on<Charge>([](auto) { us::simulate_work(40ms); });
+  cluster.probe(us::ref<partners>{}).on<Ship>([](auto) { us::simulate_work(40ms); });
+  cluster.world().network().set_delay(15ms, 15ms);
+  auto& client = cluster.client_at(cluster.leader());
+  int count = 0, in_time = 0;
+  const auto offer = [&](int per_second, auto length, bool counts) {
+    for (const auto end = cluster.now() + length; cluster.now() < end; cluster.advance(10ms))
+      for (int i = 0; i < per_second / 100; ++i)
+        client.call<Place>(us::ref<order>{std::to_string(++count)}, tea(20))
+            .then([&, counts, deadline = cluster.now() + 1s](const auto& result) {
+              in_time += counts && result.done() && cluster.now() < deadline;
+            });
+  };
+  offer(400, 3s, false);
+  offer(2000, 3s, true);
+  cluster.advance(5s);
+  EXPECT_GE(in_time, 3 * 200 * 3 / 4);
+}
+
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.
 TEST(Orders, ConserveMoneyAndStockUnderFaults) {
   us::sweep({.fault_duration = 4s, .partitions = 2}, 2, [](const us::cluster_options& options) {

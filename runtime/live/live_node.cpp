@@ -124,7 +124,7 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
   setup->listeners = std::move(*listeners);
   setup->address = self_config.address;
   setup->heartbeat = heartbeat_;
-  dialer_ = std::make_unique<dialer>();
+  dialer_ = std::make_unique<dialer>(local_addresses_of(setup->listeners));
   setup->threads = dialer_.get();
   auto& backend = system_.actors().middleman().backend();
   caf::actor_config config{&backend};

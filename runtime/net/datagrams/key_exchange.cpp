@@ -1,5 +1,6 @@
 #include "runtime/net/datagrams/key_exchange.hpp"
 
+#include "runtime/net/links/dialer.hpp"
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/posix_error.hpp"
@@ -134,7 +135,8 @@ void key_exchange::dial_if_due(peer_state& other, time_point now) {
   added.dialed = &other;
   added.deadline = now + exchange_timeout;
   other.is_dialing = true;
-  if (::connect(descriptor, address.get(), address.size) != 0 && errno != EINPROGRESS)
+  if (bind_source(descriptor, local_addresses_of(listeners_), address) != 0 ||
+      (::connect(descriptor, address.get(), address.size) != 0 && errno != EINPROGRESS))
     finish(descriptor);
 }
 

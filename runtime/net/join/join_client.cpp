@@ -113,7 +113,11 @@ result<joined_cluster> exchange_join(frame_stream& stream, const join_request& r
 
 result<joined_cluster> ask_to_join(const endpoint& seed, const join_request& request,
                                    std::optional<std::uint64_t> probe_nonce, int cancel) {
-  auto dialed = connect_to(seed, cancel);
+  dial_options options;
+  if (!request.listen.host.empty())
+    if (const auto own = resolve_host(request.listen, cancel))
+      std::ranges::copy_if(*own, std::back_inserter(options.local), is_local_address);
+  auto dialed = connect_to(seed, cancel, options);
   if (!dialed.socket)
     return failure{
         errc::unreachable,
@@ -199,6 +203,8 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request 
   for (const auto& each : stored.nodes)
     if (const auto address = parse_endpoint(each.address); address && each.id != request.node.id)
       seeds.push_back(*address);
+    else if (address)
+      request.listen = *address;
   const auto own_id = load_cluster_id(storage);
   const auto deadline = std::chrono::steady_clock::now() + refresh_time_max;
   for (const auto& seed : seeds) {
@@ -232,6 +238,7 @@ status find_grown_cluster(const cluster_config& config, const node_config& node,
       existing && (!load_cluster_id(**existing).is_none() || load_view(**existing)))
     return done{};
   join_request request{config.name, {node_id_of(node.name), node.name}};
+  request.listen = listen_endpoint(node);
   if (!node.tls.empty()) {
     const auto opened = certificate_store::open(node.tls, node_certificate_name(config, node));
     if (!opened) return opened.error();

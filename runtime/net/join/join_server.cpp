@@ -113,10 +113,11 @@ bool has_member_key(const cluster_view& view, const std::string& name, const joi
 }
 
 /// Checks that the process which has sent `request` listens at the address in `request`.
-status dial_back(const node_context& self, message::JoinRequest::Reader request, int cancel) {
+status dial_back(const node_context& self, message::JoinRequest::Reader request,
+                 const dial_options& options, int cancel) {
   const auto address = parse_endpoint(request.getJoin().getNode().getAddress().cStr());
   if (!address) return refuse_join(address.error().text);
-  auto dialed = connect_to(*address, cancel);
+  auto dialed = connect_to(*address, cancel, options);
   if (dialed.socket) {
     frame_stream stream{std::move(dialed.socket), std::chrono::seconds{3}, cancel};
     (void)stream.send(make_frame<message::JoinProbe>({0, {self.id, {}}, {}, {}}, [](auto) {}));
@@ -133,7 +134,8 @@ status dial_back(const node_context& self, message::JoinRequest::Reader request,
 }
 
 result<granted_join> decide_join(const node_context& self, message::JoinRequest::Reader request,
-                                 const join_origin& origin, int cancel) {
+                                 const join_origin& origin, const dial_options& options,
+                                 int cancel) {
   const auto join = request.getJoin();
   if (const std::string expected = request.getCluster();
       !expected.empty() && expected != self.cluster)
@@ -160,7 +162,8 @@ result<granted_join> decide_join(const node_context& self, message::JoinRequest:
   if (const auto valid = authenticate_join(self, current->view, request, origin); !valid)
     return valid.error();
   if (request.getIsPreview()) return current;
-  if (const auto reached = dial_back(self, request, cancel); !reached) return reached.error();
+  if (const auto reached = dial_back(self, request, options, cancel); !reached)
+    return reached.error();
   return call_controller(
       self,
       [&](message::ClusterCommand::Builder command) {
@@ -216,11 +219,11 @@ void audit_failed_join(const node_context& self, message::JoinRequest::Reader re
 }
 
 frame answer_join(const node_context& self, const frame& request, const join_origin& origin,
-                  join_audit_limit& limit, int cancel) {
+                  join_audit_limit& limit, const dial_options& options, int cancel) {
   try {
     opened_frame opened{request};
     const auto body = opened.body<message::JoinRequest>();
-    const auto outcome = decide_join(self, body, origin, cancel);
+    const auto outcome = decide_join(self, body, origin, options, cancel);
     if (outcome && !body.getIsPreview())
       self.ports.log->write(severity::event, std::string{body.getJoin().getNode().getName()} +
                                                  " has joined from " + origin.address +
@@ -251,8 +254,8 @@ void join_server::serve(const link_connection_ptr& connection, const frame& requ
   }
   const std::weak_ptr<link_connection> weak = connection;
   const auto job = [node = node_, running = running_, limit = audit_limit_, request, origin, weak,
-                    broker](int cancel) {
-    auto reply = answer_join(*node, request, origin, *limit, cancel);
+                    broker, options = dial_options{threads_.local()}](int cancel) {
+    auto reply = answer_join(*node, request, origin, *limit, options, cancel);
     --*running;
     post(broker, join_answered{weak, std::move(reply)});
   };

@@ -25,9 +25,9 @@ bool is_trusted_seed(const node_context& self, const tls_channel& tls) {
 }
 
 seed_answered ask_seed(const node_context& self, const endpoint& address, const endpoint& seed,
-                       int cancel) {
+                       const dial_options& options, int cancel) {
   seed_answered answer{to_string(seed)};
-  auto dialed = connect_to(seed, cancel);
+  auto dialed = connect_to(seed, cancel, options);
   if (!dialed.socket) return answer;
   frame_stream stream{std::move(dialed.socket), std::chrono::seconds{2}, cancel};
   if (self.certificates &&
@@ -64,8 +64,10 @@ void seed_poller::poll(const node_ptr& node, const caf::actor& broker) {
   const auto doublings = std::min<std::size_t>(questions_ / seeds_.size() / 4, 5);
   next_question_at_ = now + std::chrono::milliseconds{250 << doublings};
   is_asking_ =
-      threads_.run([node, broker, address = address_, seed = seeds_[questions_++ % seeds_.size()]](
-                       int cancel) { post(broker, ask_seed(*node, address, seed, cancel)); });
+      threads_.run([node, broker, address = address_, seed = seeds_[questions_++ % seeds_.size()],
+                    options = dial_options{threads_.local()}](int cancel) {
+        post(broker, ask_seed(*node, address, seed, options, cancel));
+      });
 }
 
 frame make_peer_addresses(const node_context& self, const endpoint& address,

@@ -3,6 +3,8 @@
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/posix/posix_error.hpp"
 
+#include <future>
+#include <netinet/in.h>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -35,10 +37,13 @@ int await_connected(int descriptor, int stop) {
   return error;
 }
 
-connect_result connect_one(const resolved_address& candidate, int stop) {
+connect_result connect_one(const resolved_address& candidate, int stop,
+                           const dial_options& options) {
   owned_socket s{
       ::socket(candidate.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!s) return {owned_socket{}, errno};
+  if (const auto error = bind_source(s.get(), options.local, candidate); error != 0)
+    return {owned_socket{}, error};
   // After EINTR, the connect continues asynchronously, as after EINPROGRESS.
   if (::connect(s.get(), candidate.get(), candidate.size) != 0 && errno != EINPROGRESS &&
       errno != EINTR)
@@ -51,17 +56,16 @@ connect_result connect_one(const resolved_address& candidate, int stop) {
   return {owned_socket{}, ECONNREFUSED};
 }
 
-}  // namespace
-
-dial_outcome connect_to(const endpoint& address, int cancel) {
-  const auto candidates = resolve_host(address, cancel);
+dial_outcome connect_to_any(const endpoint& address,
+                            const result<std::vector<resolved_address>>& candidates, int cancel,
+                            const dial_options& options) {
   if (!candidates)
     return {owned_socket{}, false,
             to_string(address) + ": the name does not resolve (" + candidates.error().text + ")"};
   dial_outcome last;
   last.refused = true;
   for (const auto& candidate : *candidates) {
-    auto connection = connect_one(candidate, cancel);
+    auto connection = connect_one(candidate, cancel, options);
     if (connection.socket) return {std::move(connection.socket), false, {}};
     const bool cancelled = connection.error == ECANCELED;
     last.refused = last.refused && connection.error == ECONNREFUSED;
@@ -73,7 +77,64 @@ dial_outcome connect_to(const endpoint& address, int cancel) {
   return last;
 }
 
-dialer::dialer() : stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+endpoint endpoint_of(const resolved_address& address) {
+  const auto parsed = parse_endpoint(address_text(address.storage));
+  return parsed ? *parsed : endpoint{};
+}
+
+}  // namespace
+
+/// A name server that is down lets a lookup wait for many seconds. The last known address is
+/// therefore dialed once per second while the lookup goes on.
+dial_outcome connect_to(const endpoint& address, int cancel, const dial_options& options) {
+  if (!options.last_known || !has_host_name(address))
+    return connect_to_any(address, resolve_host(address, cancel), cancel, options);
+  const owned_socket abandoned{::eventfd(0, EFD_CLOEXEC)};
+  auto lookup = std::async([&] { return resolve_host(address, abandoned.get()); });
+  for (pollfd cancelled{cancel, POLLIN, 0};;) {
+    std::optional<result<std::vector<resolved_address>>> candidates;
+    if (lookup.wait_for(std::chrono::milliseconds{attempt_ms_max}) != std::future_status::timeout)
+      candidates = lookup.get();
+    if (!candidates || !*candidates) {
+      auto connection = connect_one(*options.last_known, cancel, options);
+      if (connection.socket || ::poll(&cancelled, 1, 0) > 0)
+        (void)::eventfd_write(abandoned.get(), 1);
+      if (connection.socket) return {std::move(connection.socket), false, {}};
+    }
+    if (candidates) return connect_to_any(address, *candidates, cancel, options);
+  }
+}
+
+std::vector<resolved_address> local_addresses_of(const std::vector<owned_socket>& listeners) {
+  std::vector<resolved_address> local;
+  for (const auto& each : listeners)
+    if (resolved_address bound; ::getsockname(each.get(), bound.get(), &bound.size) == 0)
+      local.push_back(bound);
+  return local;
+}
+
+int bind_source(int descriptor, const std::vector<resolved_address>& local,
+                const resolved_address& to) {
+  auto sources = local;
+  // A node behind a local proxy listens on loopback, from where no other machine can be reached.
+  std::erase_if(sources, [&](const resolved_address& each) {
+    return each.storage.ss_family != to.storage.ss_family ||
+           endpoint_of(each).is_loopback() != endpoint_of(to).is_loopback();
+  });
+  if (sources.size() != 1) return 0;
+  auto& source = sources.front();
+  if (source.storage.ss_family == AF_INET6)
+    reinterpret_cast<sockaddr_in6&>(source.storage).sin6_port = 0;
+  else
+    reinterpret_cast<sockaddr_in&>(source.storage).sin_port = 0;
+  // Lets connect() choose the port, which connections to other peers can then share.
+  const int on = 1;
+  (void)::setsockopt(descriptor, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+  return ::bind(descriptor, source.get(), source.size) == 0 ? 0 : errno;
+}
+
+dialer::dialer(std::vector<resolved_address> local)
+    : local_(std::move(local)), stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 dialer::~dialer() {
   (void)::eventfd_write(stop_.get(), 1);

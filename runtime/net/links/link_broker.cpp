@@ -222,11 +222,13 @@ void link_broker::decrypt(const link_connection_ptr& connection, std::string_vie
 void link_broker::on_tls_failure(const link_connection_ptr& connection, const std::string& reason) {
   admission_->report_tls_failure(connection->remote_address, dialed_name(*connection), reason);
   connection->rejection = reason;
-  if (connection->dialed != nullptr && connection->peer == nullptr)
+  if (connection->dialed != nullptr && connection->peer == nullptr) {
     connection->dialed->reconnect().maximize_backoff();
-  else if (!connection->tls || connection->tls->peer_sent_cleartext())
+    connection->dialed->forget_address();
+  } else if (!connection->tls || connection->tls->peer_sent_cleartext()) {
     (void)connection->send_handshake_frame(make_rejection(
         *node_, {"only one of the two nodes uses TLS; set tls for all nodes or for none"}));
+  }
   disconnect(connection);
 }
 
@@ -314,6 +316,7 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   update_peers();
   if (connection->closed) return;
   auto* dialed = connection->dialed;
+  if (dialed != nullptr) dialed->forget_address();
   if (dialed == nullptr && received.type() == capnp::typeId<message::JoinRequest>())
     return on_join_request(connection, received);
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
@@ -525,8 +528,11 @@ void link_broker::poll_peers() {
 void link_broker::dial(link_peer& other) {
   if (other.connection() || !other.reconnect().begin_connect()) return;
   const auto connect = [id = other.id(), address = directory_.dial_address(other.id()),
+                        options =
+                            dial_options{setup_->threads->local(), other.last_known_address()},
                         broker = caf::actor_cast<caf::actor>(this)](int cancel) {
-    post(broker, dial_finished{id, std::make_shared<dial_outcome>(connect_to(address, cancel))});
+    post(broker,
+         dial_finished{id, std::make_shared<dial_outcome>(connect_to(address, cancel, options))});
   };
   if (setup_->threads->run(connect)) return;
   other.reconnect().end_connect();

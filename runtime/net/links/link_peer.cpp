@@ -46,6 +46,9 @@ link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   auto previous = std::exchange(connection_, std::move(connection));
   if (previous) writer_.close();
   connection_->peer = this;
+  if (resolved_address remote;
+      dialed_by_self_ && ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
+    last_known_address_ = remote;
   up_since_ = self_.ports.clock->now();
   busy_ = false;
   dial_errors_ = {};

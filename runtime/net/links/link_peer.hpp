@@ -8,8 +8,10 @@
 #include "runtime/net/links/reconnect_state.hpp"
 #include "runtime/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/posix/socket.hpp"
 
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace understudy {
@@ -49,6 +51,12 @@ class link_peer {
   /// once in ten minutes.
   void log_dial_error(const std::string& error, severity level);
 
+  /// Returns the remote address of the last link that this node has dialed, or nullopt.
+  const std::optional<resolved_address>& last_known_address() const { return last_known_address_; }
+  /// Call when a dialed process answers. The address counts again only if the handshake succeeds,
+  /// because it may belong to another node by now.
+  void forget_address() { last_known_address_.reset(); }
+
   link_writer& writer() { return writer_; }
   reconnect_state& reconnect() { return reconnect_; }
 
@@ -60,6 +68,7 @@ class link_peer {
   link_writer writer_;
   reconnect_state reconnect_;
   link_connection_ptr connection_;
+  std::optional<resolved_address> last_known_address_;
   time_point up_since_;
   log_limiter dial_errors_;
   bool busy_ = false;

@@ -105,6 +105,41 @@ TEST_F(Containers, PodOfAVanishedMachineReturnsUnderAnotherIpAddress) {
   EXPECT_THAT(run("b", "kv status"), Not(HasSubstr("foreign")));
 }
 
+TEST_F(Containers, NodesDialTheLastKnownAddressWhileNoNameResolves) {
+  write("cluster.toml", shared_file(wildcard_listen));
+  const auto name_server = [this] {
+    const netns_guard inside{*pods, "c"};
+    return bind_datagrams({"10.77.0.3", 53}, "name server");
+  }();
+  for (const auto* resolver :
+       {"nameserver 127.0.0.53\n", "nameserver 10.77.0.3\noptions timeout:30\n"}) {
+    write("resolv.conf", resolver);
+    set_hosts(all_hosts);
+    start_all();
+    const std::string links = "curl -s 127.0.0.1:8101/metrics | grep -c '^understudy_link_up.* 1$'";
+    ASSERT_TRUE(prints("b", links, "2"));
+    set_hosts("");
+    pods->set_link_up("b", false);
+    ASSERT_TRUE(prints("b", links, "0"));
+    pods->set_link_up("b", true);
+    EXPECT_TRUE(prints("b", links, "2")) << resolver;
+    for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(stop(node, SIGTERM), 0);
+  }
+}
+
+TEST_F(Containers, NodesDialFromTheAddressOnWhichTheyListen) {
+  write("cluster.toml", shared_file(""));
+  set_hosts("10.77.0.11 a.kv.test\n10.77.0.12 b.kv.test\n10.77.0.13 c.kv.test\n");
+  // The routes prefer the first address of each pod, which the firewalls do not admit.
+  for (const auto& [pod, number] : {std::pair{"a", "11"}, {"b", "12"}, {"c", "13"}})
+    ASSERT_EQ(run(pod, std::string{"ip addr add 10.77.0."} + number +
+                           "/24 dev e0; nft 'table ip wall { chain in { type filter hook input "
+                           "priority 0; ip saddr 10.77.0.1-10.77.0.3 th dport 7101 drop; }; }'"),
+              "");
+  start_all();
+  EXPECT_TRUE(prints("a", "redis-cli SET x 1", "OK"));
+}
+
 TEST_F(Containers, NodeListensApartFromItsAdvertisedAddress) {
   auto text = shared_file(wildcard_listen);
   text.replace(text.find("a.kv.test:7101"), 14, "10.77.0.100:17101");

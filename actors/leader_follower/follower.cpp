@@ -315,6 +315,20 @@ void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader reques
                       true);
 }
 
+/// Watches the committed entries that the records can take. The follower applies entries whenever
+/// it accepts an append, so they count only while the accepted heartbeat rounds advance.
+void watch_applying(follower_actor* self) {
+  const auto sample = [self, round = std::uint64_t{0}]() mutable -> progress_mark {
+    if (self->is_ending() || std::exchange(round, self->state.round) == self->state.round)
+      return std::nullopt;
+    const auto& store = self->store();
+    const bool has_work = store.applied < store.commit && !store.log->is_full() &&
+                          store.state->prepare_apply(store.log->synced_index());
+    return has_work ? progress_mark{store.applied.value} : std::nullopt;
+  };
+  watch_progress(*self, self->key(), "committed entries", sample);
+}
+
 }  // namespace
 
 void follower_state::check_invariants(const replica_store& store) const {
@@ -326,6 +340,7 @@ caf::behavior follower(follower_actor* self) {
   watch_progress(*self, self->key(), "reads", [self] {
     return self->is_ending() ? std::nullopt : self->state.reads.ready.progress();
   });
+  watch_applying(self);
   restore_salvaged_vote(self);
   election_timer::start(self);
   dispatch_table table{{

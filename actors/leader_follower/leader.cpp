@@ -323,6 +323,9 @@ caf::behavior leader(leader_actor* self) {
   watch_progress(*self, self->key(), "commits", [self] {
     return self->is_ending() ? std::nullopt : self->state.pipeline.progress();
   });
+  watch_progress(*self, self->key(), "appends", [self] {
+    return self->is_ending() ? std::nullopt : replicator::send_progress(self);
+  });
   self->attach_log([self, &s] {
     s.pipeline.flush();
     // Witnesses and priority-0 nodes receive entries only after the entries are durable.

@@ -46,6 +46,8 @@ class follower_progress {
   log_index next() const { return next_; }
   /// Returns the size of the entries that were sent but not yet acknowledged.
   std::size_t inflight_bytes() const { return inflight_bytes_; }
+  /// Returns the number of calls of on_sent().
+  std::uint64_t sent_count() const { return sent_count_; }
 
   /// Returns true if the leader may send more entries, given a limit of `window` in-flight bytes.
   bool can_send(std::size_t window) const {
@@ -57,6 +59,7 @@ class follower_progress {
   /// Records that the leader has sent `bytes` bytes of entries that end at the index `last`.
   void on_sent(log_index last, std::size_t bytes) {
     next_ = last.next();
+    ++sent_count_;
     inflight_.push_back({last, bytes});
     inflight_bytes_ += bytes;
     if (state_ == progress_state::probing) state_ = progress_state::probe_sent;
@@ -126,6 +129,7 @@ class follower_progress {
   log_index next_{1};
   std::deque<inflight_append> inflight_;
   std::size_t inflight_bytes_ = 0;
+  std::uint64_t sent_count_ = 0;
   bool reading_log_ = false;
   bool paused_for_space_ = false;
 };

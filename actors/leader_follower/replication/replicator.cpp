@@ -216,6 +216,20 @@ void send_missing_entries(leader_actor* self) {
   }
 }
 
+progress_mark send_progress(leader_actor* self) {
+  if (self->state.quiescence.is_quiescent()) return std::nullopt;
+  for (const auto& each : self->state.followers) {
+    const auto& progress = each.progress;
+    const auto last =
+        is_unelectable(self, each) ? unelectable_send_limit(self) : self->log().last_index();
+    if (progress.next() >= self->log().first_index() && progress.next() <= last &&
+        (progress.is_reading_log() || progress.can_send(self->group().limits.window_bytes)) &&
+        !each.disk.is_full() && budget_for(self, each) == nullptr)
+      return each.node.value + progress.sent_count();
+  }
+  return std::nullopt;
+}
+
 void broadcast_heartbeat(leader_actor* self, bool probe_inflight) {
   auto& s = self->state;
   s.rounds.start_round(self->now());

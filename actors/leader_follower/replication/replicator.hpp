@@ -18,6 +18,10 @@ namespace understudy::raft::replicator {
 /// transfer to a follower whose missing entries were compacted.
 void send_missing_entries(leader_actor* self);
 
+/// Returns the mark of the entries that the leader could send. Entries that wait for an
+/// acknowledgement, a snapshot, room or the budget for moves do not count.
+progress_mark send_progress(leader_actor* self);
+
 /// Starts a new heartbeat round by sending an empty append request to every follower. If much data
 /// is in flight to a follower, the heartbeat overtakes that data. With `probe_inflight`, the leader
 /// also sends such a follower an in-order heartbeat, which the follower rejects if the in-flight

@@ -31,23 +31,18 @@ bool has_successor(leader_actor* self) {
                              [&](const tracked_follower& f) { return can_take_over(self, f); });
 }
 
-/// Names the disk in the status until its log advances beyond `durable`. The role cannot end before
-/// that either, so a leader that has stepped down also withdraws its claim here, and lets its
-/// supervisor find the next leader for the local clients.
-void watch_stalled_disk(leader_actor* self, log_index durable, time_point since) {
+/// The role cannot end before its log advances beyond `durable`. A leader that has stepped down
+/// therefore withdraws its claim here, and lets its supervisor find the next leader for the local
+/// clients.
+void watch_stalled_disk(leader_actor* self, log_index durable) {
   if (self->log().durable_index() != durable) return;
   const auto& node = self->node();
-  const duration interval = node.timing.election_timeout_min;
-  const auto reason = "the disk of " + node.name + " has been stalled for " +
-                      std::to_string((self->now() - since) / 1ms) + " ms";
-  node.notices->replace("stalled disk", {{.reason = reason,
-                                          .next_step = "check or replace the disk of " + node.name,
-                                          .expires_at = self->now() + 2 * interval}});
   if (self->is_ending()) {
-    if (self->is_leader()) self->announce_leader({}, reason);
+    if (self->is_leader()) self->announce_leader({}, "the disk of " + node.name + " is stalled");
     post(node.registry->find(self->group().replica), proxied_request{});
   }
-  self->after(interval, [self, durable, since] { watch_stalled_disk(self, durable, since); });
+  self->after(node.timing.election_timeout_min,
+              [self, durable] { watch_stalled_disk(self, durable); });
 }
 
 void report_disk_stall(leader_actor* self, duration length) {
@@ -56,7 +51,7 @@ void report_disk_stall(leader_actor* self, duration length) {
                                 "the disk of " + self->node().name + " has been stalled for " +
                                     std::to_string(length / 1ms) +
                                     " ms: transferring leadership to another node");
-  watch_stalled_disk(self, self->log().durable_index(), self->now() - length);
+  watch_stalled_disk(self, self->log().durable_index());
 }
 
 }  // namespace

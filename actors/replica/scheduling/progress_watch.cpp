@@ -37,7 +37,11 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   void check() {
     const auto previous = std::exchange(mark_, sample_());
     if (mark_ && mark_ == previous) {
-      if (++repeats_ < samples_per_stall) return await_disk(0);
+      if (++repeats_ < samples_per_stall) {
+        disk_awaited_since_ = self_.now();
+        report_stalled_disk(self_.now());
+        return await_disk(0);
+      }
       post(self_.node().registry->find(partition_manager_key()), replica_stalled{replica_, work_});
     }
     repeats_ = 0;
@@ -48,10 +52,31 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   /// job on each lane suffices.
   void await_disk(std::size_t position) {
     constexpr std::array lanes{lane::bulk, lane::sync, lane::log};
-    if (position == lanes.size()) return schedule_check();
+    if (position == lanes.size()) {
+      disk_awaited_since_.reset();
+      return schedule_check();
+    }
     self_.run_job(
         lanes[position], [] { return done{}; },
         [watch = shared_from_this(), position](done) { watch->await_disk(position + 1); });
+  }
+
+  /// Names the disk in the status for as long as the wait that began at `since` lasts. The sync
+  /// times cannot show this fault, because they count only the syncs that have ended.
+  void report_stalled_disk(time_point since) {
+    const duration interval = self_.node().timing.election_timeout_min;
+    self_.after(interval, [watch = shared_from_this(), since, interval] {
+      if (watch->disk_awaited_since_ != since) return;
+      const auto& node = watch->self_.node();
+      const auto now = watch->self_.now();
+      const auto length = std::chrono::duration_cast<std::chrono::milliseconds>(now - since);
+      node.notices->replace("stalled disk",
+                            {{.reason = "the disk of " + node.name + " has been stalled for " +
+                                        std::to_string(length.count()) + " ms",
+                              .next_step = "check or replace the disk of " + node.name,
+                              .expires_at = now + 2 * interval}});
+      watch->report_stalled_disk(since);
+    });
   }
 
   node_actor& self_;
@@ -60,6 +85,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   std::function<progress_mark()> sample_;
   progress_mark mark_;
   int repeats_ = 0;
+  std::optional<time_point> disk_awaited_since_;
 };
 
 }  // namespace

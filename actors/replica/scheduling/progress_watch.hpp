@@ -6,7 +6,8 @@
 /// Each stage of a replica has its own watch, because a stage that works would hide one that does
 /// not. A watch samples the stage on a timer, and so adds nothing to the path of a request.
 ///
-/// Sends `replica_stalled` to the partition manager, which replaces the replica.
+/// Sends `replica_stalled` to the partition manager, which replaces the replica. If the stage waits
+/// for a disk that does not respond, the watch names that disk in a notice instead.
 
 #include "messages/ids.hpp"
 

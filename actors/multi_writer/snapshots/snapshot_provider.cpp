@@ -10,8 +10,6 @@ namespace understudy::multi_writer {
 namespace {
 
 constexpr duration receiver_timeout = std::chrono::seconds{10};
-/// A receiver that sends heartbeats but stores nothing must not fill the sender's disk.
-constexpr duration catch_up_pin_max = std::chrono::minutes{10};
 
 }  // namespace
 
@@ -37,6 +35,7 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
                                     " a snapshot of " + group_.name() +
                                     ": the missing entries were already compacted");
   const snapshot_id id{{}, {}, self_.node().ports.random->next()};
+  current.stored_vector = {};
   current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
   compactor_.pin(current.stream->first_needed());
   const snapshot_upload::settings options{
@@ -60,23 +59,30 @@ void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_
 
 /// An installed snapshot pins the log until the receiver also has the entries that clients wrote
 /// during the transfer. Otherwise a receiver behind a narrow link needs one snapshot after another.
-bool snapshot_provider::is_needed(node_id receiver, const transfer& current,
-                                  const peer_table& peers) const {
+///
+/// The pin ends if the receiver stores none of these entries for the stall timeout, because the log
+/// would otherwise fill the sender's disk.
+bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_table& peers) const {
   if (is_paused_for(receiver)) return false;
-  const auto elapsed = self_.now() - current.last_contact;
-  if (current.upload->is_active()) return elapsed <= receiver_timeout;
-  if (current.upload->current_state() != snapshot_upload::state::installed ||
-      elapsed > catch_up_pin_max)
+  if (current.upload->is_active()) return self_.now() - current.last_contact <= receiver_timeout;
+  const auto& all = peers.all();
+  const auto remote = std::ranges::find(all, receiver, &peer_state::id);
+  if (current.upload->current_state() != snapshot_upload::state::installed || remote == all.end() ||
+      !peers.is_reachable(*remote) || remote->disk_full ||
+      remote->durable_vector.covers(current.catch_up_vector))
     return false;
-  return std::ranges::any_of(peers.all(), [&](const peer_state& each) {
-    return each.id == receiver && peers.is_reachable(each) && !each.disk_full &&
-           !each.durable_vector.covers(current.catch_up_vector);
-  });
+  auto stored = current.catch_up_vector;
+  stored.intersect(remote->durable_vector);
+  if (!current.stored_vector.covers(stored)) {
+    current.stored_vector.merge(stored);
+    current.last_contact = self_.now();
+  }
+  return self_.now() - current.last_contact <= self_.node().timing.stall_timeout;
 }
 
 void snapshot_provider::tick(const peer_table& peers) {
-  std::erase_if(transfers_,
-                [&](const auto& each) { return !is_needed(each.first, each.second, peers); });
+  for (auto each = transfers_.begin(); each != transfers_.end();)
+    each = renew(each->first, each->second, peers) ? std::next(each) : transfers_.erase(each);
   for (auto& [receiver, each] : transfers_) {
     compactor_.pin(each.stream->first_needed());
     each.upload->tick();

@@ -34,10 +34,12 @@ class snapshot_provider {
     std::shared_ptr<snapshot_upload> upload;
     time_point last_contact;
     crdt::version_vector catch_up_vector;  ///< The local entries when the snapshot was installed.
+    crdt::version_vector stored_vector;    ///< Those of them that the receiver has stored.
   };
 
   bool is_paused_for(node_id receiver) const;
-  bool is_needed(node_id receiver, const transfer& current, const peer_table& peers) const;
+  /// Records the progress of `receiver`, and returns false if the transfer has ended.
+  bool renew(node_id receiver, transfer& current, const peer_table& peers) const;
 
   node_actor& self_;
   const group& group_;

@@ -12,6 +12,7 @@
 // reroutes the batches in step 3, and completes the batches in step 5.
 #include "actors/leaderless/coordinator.hpp"
 
+#include "actors/health/speed_rules.hpp"
 #include "actors/leaderless/client_acks.hpp"
 #include "actors/leaderless/quorum_availability.hpp"
 #include "actors/leaderless/quorum_levels.hpp"
@@ -113,11 +114,22 @@ class coordinator final : public node_actor {
     return 1 + static_cast<std::size_t>(peers);
   }
 
+  /// Returns true if this node counts as slow, and the disk of another replica is much faster.
+  bool has_slow_disk() const {
+    const auto own = node().speeds->of(node().id);
+    return own.is_impaired && std::ranges::any_of(group_.replicas(), [&](node_id each) {
+             const auto sync = node().speeds->of(each).sync;
+             return sync > duration{} && is_much_slower(own.sync, sync);
+           });
+  }
+
+  /// A slow local disk matters only with W = 1, because other replicas can complete a quorum.
   readiness local_readiness() const {
     if (!is_serving()) return readiness::UNAVAILABLE;
     const auto levels = service_levels();
     const auto behind = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
-    const bool degraded = state_.progress.disk_full ||
+    const bool degraded = state_.progress.disk_full || state_.is_disk_stalled ||
+                          (levels.writes == 1 && has_slow_disk()) ||
                           availability_.available() < std::max(levels.reads, levels.writes) ||
                           (levels.reads > 1 && availability_.available() < levels.reads + behind);
     return degraded ? readiness::DEGRADED : readiness::READY;
@@ -129,9 +141,9 @@ class coordinator final : public node_actor {
     if (batch.getClientCoordinates() && is_serving())
       client_acks_.subscribe(from.reply_address(), multi_writer::reply_deadline(node(), batch, 0),
                              state_.progress);
-    // A replica with a full disk gets no new entries.
-    const bool prefers_local_read =
-        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.progress.disk_full;
+    // A replica with a full or stalled disk gets no new entries.
+    const bool prefers_local_read = batch.getReadOnly() && levels_for(batch).reads == 1 &&
+                                    !state_.progress.disk_full && !state_.is_disk_stalled;
     if (router_->route(request, batch, from, prefers_local_read)) admit(request, batch, from);
   }
 

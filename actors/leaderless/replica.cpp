@@ -138,8 +138,9 @@ class replica final : public node_actor {
 
   void publish() {
     auto& replication = core_->replication();
-    post(coordinator_, replica_state{replication.peers().incarnation(), can_execute(),
-                                     waiting_reason_, replication.progress()});
+    post(coordinator_,
+         replica_state{replication.peers().incarnation(), can_execute(), waiting_reason_,
+                       replication.progress(), core_->is_disk_stalled()});
   }
 
   // -- Starting to serve

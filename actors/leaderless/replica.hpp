@@ -59,6 +59,7 @@ struct replica_state {
   bool serving = false;
   std::string waiting_reason = {};  ///< The condition that a starting replica waits for, if any.
   multi_writer::replication_progress progress = {};
+  bool is_disk_stalled = false;  ///< See replica_core::is_disk_stalled().
 };
 
 struct task_finished {

@@ -1,5 +1,6 @@
 #include "actors/multi_writer/replica_core.hpp"
 
+#include "actors/health/speed_rules.hpp"
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/scheduling/progress_watch.hpp"
@@ -142,6 +143,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   enter(replica_phase::catching_up);
   watch_progress(self_, replica_key(group_.service.name(), group_.partition), "log writes",
                  [this] { return write_progress_of(open_->data->log().changes()); });
+  watch_progress(self_, replica_key(group_.service.name(), group_.partition), "entries for peers",
+                 [this] { return open_->replication.send_progress(); });
   events_.on_opened();
   tick();
 }
@@ -268,6 +271,9 @@ void replica_core::tick() {
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();
   if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());
+  const auto writing = write_progress_of(log.changes());
+  stalled_ticks_ =
+      std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
   report_disk_and_metrics();
   events_.on_progress();
   track_catch_up();
@@ -276,6 +282,15 @@ void replica_core::tick() {
               [this, number] {
                 if (number == tick_count_) tick();
               });
+}
+
+/// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
+/// saturated disk is not stalled either, as long as the wait resembles its recent syncs.
+bool replica_core::is_disk_stalled() const {
+  const auto& node = self_.node();
+  const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
+  return wait > std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min) &&
+         is_much_slower(wait, node.speeds->of(node.id).sync);
 }
 
 /// A replica serves before it has caught up, so that a node is available without its peers. Such a

@@ -55,6 +55,9 @@ class replica_core {
   bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
+  /// Returns true if the disk has finished none of the log's writes for half the request timeout.
+  /// Another replica should then execute the node's requests.
+  bool is_disk_stalled() const;
   /// Describes the state for the operator, apart from the field `leader`.
   void fill_status(message::ServiceStatus::Builder status) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.
@@ -143,8 +146,10 @@ class replica_core {
   catch_up_tracker<crdt::version_vector> catch_up_;
   std::string logged_waiting_reason_;
   time_point metrics_updated_at_{};
-  std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.
-  bool quiescent_ = false;        ///< True if that timer uses the quiescent interval.
+  progress_mark write_mark_;        ///< The write_progress_of() the log at the last heartbeat.
+  std::int64_t stalled_ticks_ = 0;  ///< The heartbeats for which that mark has not changed.
+  std::uint64_t tick_count_ = 0;    ///< Identifies the current heartbeat timer.
+  bool quiescent_ = false;          ///< True if that timer uses the quiescent interval.
   bool flush_scheduled_ = false;
   bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
   bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.

@@ -67,6 +67,12 @@ replication_progress anti_entropy::progress() const {
           .peers = peers_.progress()};
 }
 
+progress_mark anti_entropy::send_progress() const {
+  for (const auto& each : channels_)
+    if (const auto mark = each.entries.progress()) return mark;
+  return std::nullopt;
+}
+
 // -- Heartbeats
 
 void anti_entropy::tick() {

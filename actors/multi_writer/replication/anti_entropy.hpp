@@ -33,6 +33,8 @@ class anti_entropy {
   /// Returns the entries that were durable on all replicas at a recent heartbeat.
   const crdt::version_vector& stable_vector() const { return stable_vector_; }
   replication_progress progress() const;
+  /// Returns the first entry_sender::progress() that has work.
+  progress_mark send_progress() const;
   /// Returns true if peers may fetch a snapshot of this replica.
   bool may_provide_snapshots() const;
 

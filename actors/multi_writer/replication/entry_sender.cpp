@@ -30,7 +30,22 @@ bool entry_sender::needs_snapshot() const {
          !to_.durable_vector.covers(store_.log().directory().compacted_vector());
 }
 
+progress_mark entry_sender::progress() const {
+  if (!can_receive()) return std::nullopt;
+  for (const auto* flow : {&local_, &relay_}) {
+    const auto next = std::max(flow->next, store_.log().directory().first());
+    if (next <= send_limit(*flow) && action_for(*flow, next) != action::wait &&
+        flow->inflight_bytes < group_.limits.window_bytes && budget_for(*flow) == nullptr)
+      return to_.id.value + flow->next.value + flow->attempts;
+  }
+  return std::nullopt;
+}
+
 // -- Sending
+
+bool entry_sender::can_receive() const {
+  return to_.vector_known_since && peers_.is_reachable(to_) && !needs_snapshot();
+}
 
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {
   const auto& range = store_.log().directory().at(index);
@@ -64,7 +79,7 @@ transfer_budget* entry_sender::budget_for(const stream& flow) const {
 }
 
 void entry_sender::send_missing(stream& flow) {
-  if (!to_.vector_known_since || !peers_.is_reachable(to_) || needs_snapshot()) return;
+  if (!can_receive()) return;
   auto& log = store_.log();
   flow.next = std::max(flow.next, log.directory().first());
   const auto last = send_limit(flow);
@@ -76,6 +91,7 @@ void entry_sender::send_missing(stream& flow) {
     if (const auto* budget = budget_for(flow);
         budget && (budget->available_at() > self_.now() || self_.node().view()->are_moves_paused))
       return;
+    ++flow.attempts;
     if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
         !cached.empty()) {
       if (!send_frame(flow, cached)) return;

@@ -14,6 +14,7 @@
 #include <understudy/actor.hpp>
 
 #include "actors/multi_writer/replication/peer_table.hpp"
+#include "actors/replica/scheduling/progress_watch.hpp"
 
 #include <deque>
 #include <memory>
@@ -61,6 +62,9 @@ class entry_sender {
   bool is_idle() const { return local_.inflight.empty() && relay_.inflight.empty(); }
   /// Returns true if the peer lacks entries that the local log has compacted.
   bool needs_snapshot() const;
+  /// Returns the mark of the entries that are due. Entries that wait for an acknowledgement, a
+  /// snapshot, room or the budget for moves do not count.
+  progress_mark progress() const;
 
  private:
   struct stream {
@@ -76,12 +80,14 @@ class entry_sender {
     std::size_t inflight_bytes = 0;
     time_point last_progress_at{};  ///< The start of the retransmission timeout.
     unsigned retries = 0;           ///< The retransmissions since the last acknowledgement.
+    std::uint64_t attempts = 0;     ///< Counts the tries to read or send the entries at `next`.
     bool reading = false;           ///< True while a disk read is in progress.
 
     void rewind_to(log_index from);
   };
   enum class action : unsigned char { skip, send, wait };
 
+  bool can_receive() const;
   action action_for(const stream& flow, log_index index) const;
   log_index send_limit(const stream& flow) const;
   transfer_budget* budget_for(const stream& flow) const;

@@ -134,6 +134,7 @@ bool speed_monitor::evaluate() {
   own_ = times_achieved_by(nodes.size() / 2, links);
   own_.sync = syncs_.time();
   nodes[node_.id] = own_;
+  report_busy_disks();
 
   auto speeds = judge_.judge(nodes, node_.id, now);
   if (ticks_ % link_meter::block_samples == 0) traffic_.end_block(own_, judge_.majority());
@@ -146,6 +147,16 @@ bool speed_monitor::evaluate() {
   sync_gauge_.set(std::chrono::duration<double>{own_.sync.high}.count());
   node_.notices->replace("speed monitor", notices());
   return node_.speeds->replace(std::move(speeds));
+}
+
+/// A saturated disk keeps writes from their responses, as a slow handler does. That is overload,
+/// which must not make a node unready.
+void speed_monitor::report_busy_disks() {
+  const auto now = node_.ports.clock->now();
+  auto longest = disk_load_.update(own_.sync, now);
+  for (auto& [id, other] : peers_)
+    longest = std::max(longest, other.disk_load.update(other.reported.sync, now));
+  node_.failures->record_busy_loop(longest, now, node_.timing.request_timeout);
 }
 
 /// Each node reports its own disk and its worst links.

@@ -37,17 +37,20 @@ class speed_monitor {
     time_point received_at;
     link_meter link;
     node_times reported;
+    disk_load_meter disk_load;
     metrics::gauge round_trip_gauge;
   };
 
   duration own_delay() const;
   bool evaluate();
+  void report_busy_disks();
   std::vector<notice> notices() const;
 
   const node_context& node_;
   speed_judge judge_;
   std::map<node_id, measured_peer> peers_;
   sync_meter syncs_;
+  disk_load_meter disk_load_;
   node_times own_;
   metrics::gauge sync_gauge_;
   std::uint64_t ticks_ = 0;

@@ -1,6 +1,7 @@
 #include "actors/health/speed_rules.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy {
 
@@ -177,14 +178,21 @@ void traffic_meter::end_block(const node_times& own, const node_times& majority)
 }
 
 void sync_meter::add(const disk_activity& total, time_point now) {
-  constexpr duration time_per_byte{100};  // Any working disk writes 10 MB/s.
+  // A short burst may only reach a cache, so no disk is expected to sustain more.
+  constexpr double rate_max = 10e6;
+  constexpr double page_bytes = 4096;  // The least that a sync writes.
   constexpr std::chrono::seconds idle_after{10};
   const auto syncs = static_cast<std::int64_t>(total.syncs - counted_.syncs);
   if (syncs == 0 && now - counted_at_ > idle_after) seconds_.back().low = {};
   if (syncs == 0 || now - counted_at_ < std::chrono::seconds{1}) return;
   const auto elapsed = total.sync_time - counted_.sync_time;
+  const auto bytes = static_cast<double>(total.written_bytes - counted_.written_bytes);
+  if (const auto mean = std::max(elapsed / syncs, measured_time_min); mean <= much_slower_margin)
+    proven_rate_ = std::max(proven_rate_, std::max(bytes / static_cast<double>(syncs), page_bytes) /
+                                              std::chrono::duration<double>{mean}.count());
+  const auto rate = proven_rate_ > 0 ? std::min(proven_rate_, rate_max) : rate_max;
   const auto own_delay =
-      static_cast<std::int64_t>(total.written_bytes - counted_.written_bytes) * time_per_byte;
+      std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / rate});
   seconds_ = {seconds_[1], seconds_[2],
               time_range{std::max(elapsed - own_delay, duration{}) / syncs,
                          std::max(elapsed / syncs, measured_time_min)}};
@@ -194,6 +202,14 @@ void sync_meter::add(const disk_activity& total, time_point now) {
 
 time_range sync_meter::time() const {
   return enclosing_range(seconds_[0], enclosing_range(seconds_[1], seconds_[2]));
+}
+
+/// The high end is the longest of three samples, each of which takes a second or a sync.
+duration disk_load_meter::update(time_range sync, time_point now) {
+  if (std::exchange(high_, sync.high) != sync.high) changed_at_ = now;
+  const bool is_current =
+      now - changed_at_ < 4 * std::max<duration>(high_, std::chrono::seconds{1});
+  return is_current ? sync.high - sync.low : duration{};
 }
 
 }  // namespace understudy

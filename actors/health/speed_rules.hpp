@@ -68,6 +68,9 @@ class link_meter {
 };
 
 /// Summarizes the syncs that a node performs anyway, so that an idle node writes nothing.
+///
+/// The written bytes explain the time that they need at the disk's bandwidth. That bandwidth is at
+/// least the highest rate that a sync without a noticeable delay has reached.
 class sync_meter {
  public:
   /// Takes the disk's counters. Call at least once per second.
@@ -77,7 +80,20 @@ class sync_meter {
  private:
   disk_activity counted_;
   time_point counted_at_;
+  double proven_rate_ = 0;             ///< In bytes per second, or 0 if every sync has been slow.
   std::array<time_range, 3> seconds_;  ///< The mean sync time of the last seconds with a sync.
+};
+
+/// Tells from the sync times that a node reports whether load keeps its disk busy.
+class disk_load_meter {
+ public:
+  /// Takes the latest report, and returns the part of a sync that load explains. Returns 0 once the
+  /// reports have stopped changing, because a disk that hangs keeps its last times.
+  duration update(time_range sync, time_point now);
+
+ private:
+  duration high_{};
+  time_point changed_at_;
 };
 
 /// Estimates the delay that a node's own traffic can explain. The bandwidth is unknown, but is at

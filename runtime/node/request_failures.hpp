@@ -36,8 +36,9 @@ class request_failures {
   void record_silence(const std::string& group, time_point now, duration timeout);
   /// Records a response to a write, which may be a refusal. Takes no lock while all groups respond.
   void record_response(const std::string& group);
-  /// Records that one task has occupied the event loop of this node or of a peer for `length`. A
-  /// long task, such as a slow handler, explains the missing responses, and so ends every series.
+  /// Records that one task has occupied the event loop or the disk of this node or of a peer for
+  /// `length`. A long task, such as a slow handler or a large sync, explains the missing responses,
+  /// and so ends every series.
   void record_busy_loop(duration length, time_point now, duration timeout);
 
   /// Returns the groups whose failures have not expired.

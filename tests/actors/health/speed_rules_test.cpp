@@ -123,6 +123,43 @@ TEST(SpeedRules, OnlyUnprovenTrafficExplainsADelay) {
   EXPECT_EQ(backlog_ms(2'000'000, queued), 10'000);
 }
 
+TEST(SpeedRules, ABusyEventLoopExplainsTheHeartbeatsThatItSkips) {
+  for (const auto own_delay : {0s, 1s}) {
+    link_meter link;
+    for (std::size_t i = 0; i < 4 * link_meter::block_samples; ++i) link.add(1ms, own_delay, i % 2);
+    EXPECT_EQ(link.times().jitter.low > 0s, own_delay == 0s);
+  }
+}
+
+/// Returns the times of a disk that first syncs single pages in `usual`, and then `bytes` in
+/// `busy`.
+time_range sync_time_of(duration usual, std::uint64_t bytes, duration busy) {
+  sync_meter meter;
+  disk_activity total;
+  for (int i = 1; i <= 6; ++i) {
+    ++total.syncs;
+    total.written_bytes += i <= 3 ? 100 : bytes;
+    total.sync_time += i <= 3 ? usual : busy;
+    meter.add(total, time_point{i * 2s});
+  }
+  return meter.time();
+}
+
+TEST(SpeedRules, LoadExplainsTheSyncsOfADiskThatWasNeverFaster) {
+  EXPECT_EQ(sync_time_of(5ms, 1'000'000, 1s).low, 0s);       // The disk writes 1 MB/s.
+  EXPECT_GT(sync_time_of(100us, 1'000'000, 1s).low, 800ms);  // The disk has become slow.
+  EXPECT_GT(sync_time_of(1s, 1'000'000, 1s).low, 800ms);     // Even a single page was slow.
+  EXPECT_GT(sync_time_of(5ms, 100, 1s).low, 800ms);
+}
+
+TEST(SpeedRules, ADiskCountsAsBusyOnlyWhileItFinishesLargeSyncs) {
+  disk_load_meter meter;
+  EXPECT_EQ(meter.update({8s, 8s}, time_point{100s}), 0s);
+  EXPECT_EQ(meter.update({0s, 3s}, time_point{110s}), 3s);
+  EXPECT_EQ(meter.update({0s, 3s}, time_point{119s}), 3s);
+  EXPECT_EQ(meter.update({0s, 3s}, time_point{130s}), 0s) << "the disk hangs";
+}
+
 TEST(SpeedTable, PrefersNearNodesThatAreNotImpaired) {
   const node_id a{1}, b{2}, c{3}, d{4};
   speed_table table;

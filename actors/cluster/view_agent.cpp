@@ -361,9 +361,12 @@ class view_agent final : public node_actor {
     const auto request = ask<message::ControllerRequest, message::ClusterCommandReply>(
         {node().id, key()}, node().timing.request_timeout, [&](auto out) { out.setCommand(body); },
         [this, command](const auto& reply) {
-          report_command(static_cast<bool>(reply));
-          if (!reply)
+          if (!reply) {
+            // Heartbeats miss this fault if, for example, the network drops only large packets.
+            node().failures->record_failure(std::string{metadata_group_name},
+                                            "the cluster command has timed out", false, now());
             return command->finish(failure{errc::unreachable, describe_missing_controller()});
+          }
           if (const auto rejection = (*reply).body.getRejection(); rejection.size() > 0)
             return command->finish(failure{errc::invalid_config, rejection.cStr()});
           command->finish((*reply).body);
@@ -373,17 +376,6 @@ class view_agent final : public node_actor {
         request, command,
         order.includes_metadata_group() ? recovery_coordinator(*node().view(), order) : node_id{},
         node().view()->is_provisional ? std::optional{node().withdrawal_count()} : std::nullopt);
-  }
-
-  /// Degrades the verdict for one request timeout after a command without a reply. Heartbeats do
-  /// not show that fault if, for example, the network drops only large packets.
-  void report_command(bool has_reply) const {
-    std::vector<notice> notices;
-    if (!has_reply)
-      notices.push_back({.reason = "a cluster command through " + node().name + " has timed out",
-                         .next_step = "check the network and the disks of the metadata group",
-                         .expires_at = now() + node().timing.request_timeout});
-    node().notices->replace("cluster commands", std::move(notices));
   }
 
   /// Sends `request` to `coordinator` or, if that is none, to the metadata group.

@@ -5,16 +5,18 @@
 #include "actors/client/service_client.hpp"
 #include "actors/cluster/controller_rules.hpp"
 #include "actors/cluster/move_watchdog.hpp"
+#include "actors/cluster/node_rules.hpp"
 #include "actors/cluster/room_rules.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/failure_domains.hpp"
 
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
 #include <deque>
+#include <map>
 #include <optional>
 #include <set>
 #include <tuple>
@@ -60,27 +62,33 @@ void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices
 /// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
 /// over, but a recovery may since have removed them, or a restart may have set their priority to 0.
 void add_blocked_departure(const cluster_view& view, std::vector<notice>& notices) {
-  std::vector<const peer*> active, departing;
-  for (const auto& each : view.nodes)
-    (each.membership == node_membership::active ? active : departing).push_back(&each);
-  const bool has_successor = std::ranges::any_of(active, [&view](const peer* each) {
-    return !each->is_witness && raft::rules::priority_of(each->id, view.priorities) > 0;
-  });
-  const auto barred = std::ranges::find(active, false, &peer::is_witness);
-  for (const auto* node : departing)
-    for (const auto& [name, group] : view.placements) {
-      if (group.kind == group_kind::lease || name == metadata_group_name || view.is_dropped(name))
-        continue;
-      const auto report = [&, &service = name](const std::string& need, const std::string& advice) {
-        notices.push_back({node->name + " cannot leave, because " + service + " needs " + need,
-                           advice + ", or run nodes undrain " + node->name});
-      };
-      if (group.replication_factor > active.size())
-        return report(std::to_string(group.replication_factor) + " nodes",
-                      "add one with run --join");
-      if (group.kind == group_kind::raft && !has_successor && barred != active.end())
-        return report("a leader", "raise the priority of " + (*barred)->name + " above 0");
+  const auto node = std::ranges::find_if(
+      view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
+  if (node == view.nodes.end()) return;
+  const auto problem = successor_problem(view);
+  if (const auto cause_end = problem.rfind("; "); cause_end != problem.npos)
+    notices.push_back({node->name + " cannot leave: " + problem.substr(0, cause_end),
+                       problem.substr(cause_end + 2) + ", or run nodes undrain " + node->name});
+}
+
+/// Warns of a service that would lose its majority with one of the cluster's zones.
+void add_zone_with_majority(const cluster_view& view, std::vector<notice>& notices) {
+  if (count_failure_domains(view.nodes).zones < 2) return;
+  for (const auto& [name, group] : view.placements) {
+    if (name == metadata_group_name || view.is_dropped(name)) continue;
+    for (const auto& row : group.partitions) {
+      if (row.is_moving() || row.replicas.size() < 2) continue;
+      std::map<std::string_view, std::size_t> counts;
+      for (const auto each : row.replicas)
+        if (const auto* node = view.find(each);
+            node && 2 * ++counts[node->zone] > row.replicas.size())
+          return notices.push_back(
+              {(node->zone.empty() ? "the nodes without a zone hold"
+                                   : "zone " + node->zone + " holds") +
+                   " a majority of the replicas of " + name,
+               "spread the nodes evenly over three zones, so that one zone can fail", true});
     }
+  }
 }
 
 class controller final : public node_actor {
@@ -368,6 +376,7 @@ class controller final : public node_actor {
           {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
     add_missing_replicas(state_->view, notices);
     add_blocked_departure(state_->view, notices);
+    add_zone_with_majority(state_->view, notices);
     if (state_->view.are_moves_paused)
       notices.push_back(
           {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});

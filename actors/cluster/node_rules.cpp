@@ -54,9 +54,14 @@ std::string leadership_problem(const cluster_view& view, const std::string& name
                                const std::vector<peer>& remaining) {
   if (std::ranges::all_of(remaining, [&](const peer& node) {
         return node.is_witness || raft::rules::priority_of(node.id, view.priorities) == 0;
-      }))
+      })) {
+    const auto barred = std::ranges::find(remaining, false, &peer::is_witness);
     return "every other node has priority = 0 or is a witness, so \"" + name +
-           "\" would have no leader; join a node that may lead first";
+           "\" would have no leader; " +
+           (barred == remaining.end() ? ""
+                                      : "raise the priority of " + barred->name + " above 0, or ") +
+           "join a node that may lead first";
+  }
   if (2 * std::ranges::count_if(remaining, &peer::is_witness) >=
       std::ptrdiff_t(count_failure_domains(remaining).hosts))
     return "half of the remaining replicas of \"" + name +
@@ -64,31 +69,41 @@ std::string leadership_problem(const cluster_view& view, const std::string& name
   return {};
 }
 
-/// Returns why the cluster cannot do without the active node `node`, or an empty string.
-std::string departure_problem(const cluster_view& view, const peer& node,
-                              const command_context& context) {
-  const auto remaining = active_nodes_without(view, node.id);
+/// Returns why the active nodes `remaining` could not run every group, or an empty string.
+std::string successor_problem(const cluster_view& view, const std::vector<peer>& remaining) {
   if (remaining.empty()) return "it is the last active node; join another node first";
-  const auto before = count_failure_domains(active_nodes_without(view, {}));
-  const auto after = count_failure_domains(remaining);
+  const auto count = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
     if (view.is_dropped(name)) continue;
-    const auto replicas = group.replication_factor;
-    if (after.hosts < replicas)
-      return describe_factor(name, replicas) + ", but only " + describe_hosts(after) +
-             " would remain; join another node first";
-    // The zone of an unreachable node is lost already, and the operator must be able to go on.
-    if (after.zones < before.zones && after.zones < zones_required(replicas) &&
-        before.zones >= zones_required(replicas) && !context.absent.contains(node.id))
-      return describe_factor(name, replicas) + ", which requires " +
-             std::to_string(zones_required(replicas)) +
-             " zones, and the node is the last one of its zone; join another node in zone \"" +
-             node.zone + "\" first";
+    if (count.hosts < group.replication_factor)
+      return describe_factor(name, group.replication_factor) + ", but only " +
+             describe_hosts(count) + " would remain; join another node first";
     if (!group.follows.empty() && std::ranges::none_of(remaining, &peer::can_hold_addresses))
       return "no other node can hold the virtual addresses of \"" + group.follows +
              "\"; join a node with an `interface` first";
     if (group.kind != group_kind::raft || name == metadata_group_name) continue;
     if (auto problem = leadership_problem(view, name, remaining); !problem.empty()) return problem;
+  }
+  return {};
+}
+
+/// Returns why the cluster cannot do without the active node `node`, or an empty string.
+std::string departure_problem(const cluster_view& view, const peer& node,
+                              const command_context& context) {
+  const auto remaining = active_nodes_without(view, node.id);
+  if (auto problem = successor_problem(view, remaining); !problem.empty()) return problem;
+  const auto before = count_failure_domains(active_nodes_without(view, {}));
+  const auto after = count_failure_domains(remaining);
+  for (const auto& [name, group] : view.placements) {
+    const auto replicas = group.replication_factor;
+    // The zone of an unreachable node is lost already, and the operator must be able to go on.
+    if (!view.is_dropped(name) && after.zones < before.zones &&
+        after.zones < zones_required(replicas) && before.zones >= zones_required(replicas) &&
+        !context.absent.contains(node.id))
+      return describe_factor(name, replicas) + ", which requires " +
+             std::to_string(zones_required(replicas)) +
+             " zones, and the node is the last one of its zone; join another node in zone \"" +
+             node.zone + "\" first";
   }
   const auto shortage = departure_shortage(view, context.absent, context.room, node.id);
   return shortage.empty() ? shortage : shortage + "; " + more_room_advice;
@@ -111,6 +126,10 @@ void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& 
 }
 
 }  // namespace
+
+std::string successor_problem(const cluster_view& view) {
+  return successor_problem(view, active_nodes_without(view, {}));
+}
 
 std::string witness_problem(const cluster_view& view) {
   const auto witness = std::ranges::find_if(view.nodes, &peer::is_witness);

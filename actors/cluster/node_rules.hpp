@@ -15,6 +15,10 @@ inline constexpr std::string_view unknown_node_text = "the cluster has no node";
 result<std::string> set_membership(cluster_view& view, const std::string& name,
                                    node_membership next, const command_context& context);
 
+/// Returns why the active nodes could not take over from a node that is drained or removed, as
+/// "CAUSE; NEXT STEP", or an empty string.
+std::string successor_problem(const cluster_view& view);
+
 /// Gives `group`, which is called `name`, the replication factor `replicas`. Rejects a factor that
 /// the nodes of `view` cannot provide, or that could lose writes.
 status set_replication_factor(const cluster_view& view, const std::string& name,

@@ -383,7 +383,8 @@ void cluster_operator::follow_advice() {
   if (status.find("a recovery has not finished") == status.npos &&
       cluster_.members().size() <= machines_max &&
       (status.starts_with("unavailable") || lacks_successor(*cluster_.view())) &&
-      status.find("add one with run --join") != status.npos)
+      (status.find("add one with run --join") != status.npos ||
+       status.find("join another node first") != status.npos))
     return add_node(false);
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);

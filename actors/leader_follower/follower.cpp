@@ -40,6 +40,7 @@ void hide_silent_leader(follower_actor* self, message::ServiceStatus::Builder st
   const auto silence = self->now() - self->state.last_contact;
   const auto& timing = self->node().timing;
   if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
+  if (mutant(bug::witness_names_ended_leader) && silence <= election_grace(timing)) return;
   status.setLeader("");
   status.setElecting(silence <= election_grace(timing));
 }
@@ -169,7 +170,10 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   s.round = std::max(s.round, content->round);
   const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
   if (content->commit > commit_limit) coverage_mark(coverage_point::commit_held_back);
-  store.commit_up_to(std::min(content->commit, commit_limit));
+  if (mutant(bug::follower_stops_applying))
+    store.commit = std::max(store.commit, std::min(content->commit, commit_limit));
+  else
+    store.commit_up_to(std::min(content->commit, commit_limit));
   self->maintain_state();
   follower_reads::serve_ready(self, s.reads);
   track_catch_up(self, content->commit);

@@ -375,7 +375,8 @@ message::Role role_base::status_role() const {
   if (role_ == role::frozen) return message::Role::FROZEN;
   // The leader's quorums depend on a new voter even before the promotion has reached its log.
   const bool is_promoted = store_->is_named_voter == true && store_->recovery.counts_for_quorum();
-  if (is_joining() && !is_promoted) return message::Role::JOINING;
+  if (is_joining() && (!is_promoted || mutant(bug::promoted_voter_joining)))
+    return message::Role::JOINING;
   if (role_ == role::candidate && !store_->recovery.counts_for_quorum())
     return message::Role::RECOVERING;
   if (role_ != role::follower) return static_cast<message::Role>(role_);

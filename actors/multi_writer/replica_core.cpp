@@ -4,6 +4,7 @@
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/scheduling/progress_watch.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
@@ -287,6 +288,7 @@ void replica_core::tick() {
 /// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
 /// saturated disk is not stalled either, as long as the wait resembles its recent syncs.
 bool replica_core::is_disk_stalled() const {
+  if (mutant(bug::stalled_disk_executes)) return false;
   const auto& node = self_.node();
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   return wait > std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min) &&

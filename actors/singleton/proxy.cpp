@@ -4,6 +4,7 @@
 #include "actors/singleton/keys.hpp"
 #include "actors/singleton/pending_requests.hpp"
 #include "messages/text.hpp"
+#include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -99,7 +100,8 @@ class proxy final : public node_actor {
     const auto to = locator_.live_instance(now());
     if (to.none()) return;
     for (const auto sequence : pending_.unsent())
-      if (has_time_for_reply(sequence)) send_to(sequence, to);
+      if (has_time_for_reply(sequence) || mutant(bug::singleton_call_sent_late))
+        send_to(sequence, to);
   }
 
   /// A request that is sent just before its deadline ends as unknown. If it stays here, it is

@@ -53,16 +53,6 @@ TEST(Findings, ACallToASingletonWithoutAnInstanceIsRejectedAlthoughHeartbeatsAre
   expect_no_finding(plan, 1);
 }
 
-TEST(Findings, ACallIsRejectedIfItsSingletonStartsJustBeforeTheDeadline) {
-  choices draw{963'264};
-  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
-}
-
-TEST(Findings, AVoterWhoseLogLacksItsPromotionIsNotReady) {
-  choices draw{962'279};
-  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
-}
-
 TEST(Findings, ARetryWhoseKeyIsForgottenIsNotExecutedAgain) {
   auto plan = plan_for("abc", {{"service.kv", {}}});
   plan.work = {"kv_tallies"};
@@ -80,33 +70,11 @@ TEST(Findings, TheSignalsAreTrueWhileADiskHangs) {
   expect_no_finding(plan, 1);
 }
 
-TEST(Findings, TheVerdictNamesARemovalThatHasLostItsSuccessor) {
-  for (const auto seed : {982'822u, 1'001'723u, 1'002'006u}) {
-    choices draw{seed};
-    EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "") << seed;
-  }
-}
-
-TEST(Findings, TheVerdictIsNotHealthyWhileClusterCommandsTimeOut) {
-  choices draw{1'002'417};
-  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
-}
-
-TEST(Findings, TheHeartbeatsThatABusyNodeSkipsDoNotMakeItSlow) {
-  choices draw{991'096};
-  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
-}
-
 TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   auto plan = plan_for("a", {{"service.shop", {{"replication", "'leaderless'"}}}});
   plan.work = {"effects"};
   plan.faults = {{1s, 1s, fault_kind::clock_jump, {"a"}, -3'600'000}};
   expect_no_finding(plan);
-}
-
-TEST(Findings, AWriteThatWaitsWhileItsReplicaInstallsASnapshotHasAnOutcome) {
-  choices draw{900'701};
-  EXPECT_EQ(run_trial(draw_scenario(draw)).finding, "");
 }
 
 TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {

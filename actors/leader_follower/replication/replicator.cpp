@@ -178,7 +178,7 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
   const auto& limits = self->group().limits;
   const auto& progress = follower.progress;
   while (progress.next() <= last && progress.can_send(limits.window_bytes)) {
-    if (waits_for_budget(self, follower)) return;
+    if (waits_for_budget(self, follower) || mutant(bug::leader_stops_sending)) return;
     const auto previous = progress.next().previous();
     if (shared.request.empty() || shared.previous != previous) {
       auto entries = self->log().read_cached(

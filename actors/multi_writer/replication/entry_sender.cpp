@@ -2,6 +2,7 @@
 
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "messages/text.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -91,6 +92,7 @@ void entry_sender::send_missing(stream& flow) {
     if (const auto* budget = budget_for(flow);
         budget && (budget->available_at() > self_.now() || self_.node().view()->are_moves_paused))
       return;
+    if (mutant(bug::replica_stops_sending)) return;
     ++flow.attempts;
     if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
         !cached.empty()) {

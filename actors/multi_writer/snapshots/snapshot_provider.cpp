@@ -2,6 +2,7 @@
 
 #include "actors/multi_writer/moves/move_rules.hpp"
 #include "messages/text.hpp"
+#include "runtime/mutants.hpp"
 
 #include <algorithm>
 
@@ -73,7 +74,7 @@ bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_ta
     return false;
   auto stored = current.catch_up_vector;
   stored.intersect(remote->durable_vector);
-  if (!current.stored_vector.covers(stored)) {
+  if (!current.stored_vector.covers(stored) || mutant(bug::catch_up_pin_unbounded)) {
     current.stored_vector.merge(stored);
     current.last_contact = self_.now();
   }

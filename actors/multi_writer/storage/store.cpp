@@ -113,7 +113,8 @@ status store::recover(const ports& node_ports, const group& replica_group) {
 /// without revealing the individual requests.
 void store::reset_after_merge() {
   clock_.observe(records_.latest_timestamp());
-  if (may_have_merged_own_entries()) requests_.mark_evicted_until(records_.latest_timestamp());
+  if (may_have_merged_own_entries() || mutant(bug::every_merge_evicts_requests))
+    requests_.mark_evicted_until(records_.latest_timestamp());
   baseline_index_ = log_->last_index();
   baseline_vector_ = records_.applied();
   changed_at_.fill(baseline_index_);

@@ -132,11 +132,12 @@ struct Flow {
   upcoming @4 :List(Text);   # The steps that were still ahead when the last one was chosen.
   due @5 :Function;          # The function of the program that must run next.
   dueNumber @6 :UInt64;      # Changes whenever another function becomes due.
-  id @7 :UInt64;             # Unique in the partition.
+  id @7 :UInt64;             # Unique in `firstPartition`.
   sinceMillis @8 :Int64;     # When the flow reached its current step, failed, or began an undo.
   request @9 :Text;          # The id of the open request for which the flow runs, if there is one.
   isCancelled @10 :Bool;     # True if the failure has come from outside the step.
   isInterrupted @11 :Bool;   # True while the failed step's own work has given no cause for the failure.
+  firstPartition @12 :UInt32;  # Where the flow has started. A restore may have moved it since.
 
   struct Step {
     enum Status { running @0; done @1; failed @2; undoing @3; undone @4; notUndone @5; }

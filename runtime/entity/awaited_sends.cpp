@@ -47,11 +47,13 @@ std::string note_name(std::string_view owner, message::StoredMessage::Reader wor
 void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is_effect) {
   const auto work = sent.asReader();
   const auto owner = owner_at(work.getSender());
+  // A restore into more partitions lets the messages' numbers start again, but raises the serial.
+  const auto serial = stored_position(records.get(section::serial, ""))->getNumber();
   sent.setTicket(1 |
-                 key_hash(fmt::format("{}/{}{}/{}{}/{}/{}", work.getSender().getService().cStr(),
+                 key_hash(fmt::format("{}/{}{}/{}{}/{}/{}/{}", work.getSender().getService().cStr(),
                                       owner, work.getReceiver().getService().cStr(),
                                       owner_at(work.getReceiver()), records.environment().writer(),
-                                      work.getCreatedMillis(), work.getNumber())));
+                                      work.getCreatedMillis(), work.getNumber(), serial)));
   records.put(section::awaited, note_name(owner, work),
               serialize<message::StoredMessage>([&](auto note) {
                 note.setCreatedMillis(records.records().now_ms());

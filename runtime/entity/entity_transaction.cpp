@@ -483,8 +483,7 @@ void entity_transaction::fill(const staged_message& staged,
   if (is_in_step && staged.table != 0)
     sent.setPurpose(message::StoredMessage::Purpose::END_OF_FAN_OUT);
   if (is_in_step && staged.is_for_effect)
-    sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(),
-                                 records_.records().partition().index,
+    sent.setEffectId(fmt::format("{}-{}", environment_.service_name(),
                                  steps_->id_of_send(staged.tag, type, staged.name)));
   if (is_in_step || (staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer()))
     await_answer(records_, sent, staged.is_for_effect);

@@ -22,6 +22,8 @@ constexpr std::size_t queued_fan_outs_max = 1000;
 /// The delay of a job that waits for an upgrade.
 constexpr std::int64_t job_blocked_delay_ms = 1000;
 constexpr std::int64_t finished_broadcast_kept_ms = 86'400'000;
+/// A restore into more partitions divides the rate of a broadcast again.
+constexpr double rate_rounding_error = 1e-9;
 constexpr std::string_view deadline_job_prefix = "effect/";
 
 std::string table_job_prefix(std::uint64_t table) {
@@ -328,14 +330,14 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
     if (started->getReceiver().getName() == order.getEntity() &&
         text_of(started->getReceiver().getKey()) == key && started->getType() == order.getType() &&
         text_of(started->getBody()) == text_of(order.getBody()) &&
-        started->getJob().getRatePerSecond() == rate)
+        std::abs(started->getJob().getRatePerSecond() - rate) <= rate * rate_rounding_error)
       return;
     throw rejected{"the id " + id +
                    " has another message, another rate or other receivers; choose a new id"};
   }
   const auto& service = records.environment().service_name();
   const auto write_message = [&](StoredMessage::Builder out) {
-    set_address(out.initSender(), {service, "broadcast"}, id);
+    set_address(out.initSender(), {service, operator_sender_name}, id);
     set_address(out.initReceiver(), {service, order.getEntity().cStr()}, key);
     out.setType(order.getType());
     out.setBody(order.getBody());

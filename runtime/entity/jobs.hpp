@@ -28,6 +28,9 @@ namespace understudy::entities {
 
 class dispatcher;
 
+/// The name in the sender's address of an operator's message. The key is the order's id.
+inline constexpr const char* operator_sender_name = "broadcast";
+
 /// Queues a fan-out of the message that `fill` writes, whose receiver has no key.
 void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill);
 /// Throws overload_error if `table` has too many queued jobs for a further fan-out of a message of

@@ -34,6 +34,9 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       due_(stored.getDue()),
       due_number_(stored.getDueNumber()),
       id_(stored.getId()),
+      first_partition_(mutant(bug::flow_forgets_first_partition)
+                           ? records.records().partition().index
+                           : stored.getFirstPartition()),
       since_ms_(stored.getSinceMillis()),
       request_(stored.getRequest()),
       is_cancelled_(stored.getIsCancelled()),
@@ -55,6 +58,7 @@ void step_runner::write(message::Flow::Builder out) const {
   out.setDue(due_);
   out.setDueNumber(due_number_);
   out.setId(id_);
+  out.setFirstPartition(first_partition_);
   out.setSinceMillis(since_ms_);
   out.setRequest(request_);
   out.setIsCancelled(is_cancelled_);
@@ -112,10 +116,13 @@ flow_outcome step_runner::outcome() const {
           phase_ == phase::FAILED, final_step() != nullptr, phase_ == phase::UNDOING};
 }
 
+/// Flows that start in the same millisecond in the partitions 0 and 1 have the same id. A restore
+/// may move the first flow into the new partition 1, so the current partition would not tell them
+/// apart.
 std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
                                     std::string_view send_name) const {
   const auto& name = std::ranges::find(steps_, tag.step, &started_step::number)->name;
-  return fmt::format("{:x}-{:x}-{}", id_,
+  return fmt::format("{}-{:x}-{:x}-{}", first_partition_, id_,
                      key_hash(fmt::format("{}/{}/{}/{}", name, tag.is_undo, type, send_name)),
                      tag.position);
 }
@@ -127,6 +134,7 @@ void step_runner::start() {
     throw rejected{"the steps of this " + entity_.name + " have already started"};
   phase_ = phase::RUNNING;
   id_ = records_.next_serial();
+  first_partition_ = records_.records().partition().index;
   steps_.clear();
   reason_.clear();
   failed_step_.clear();

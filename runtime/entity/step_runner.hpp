@@ -104,8 +104,8 @@ class step_runner final : public detail::step_control {
   bool has_changes() const { return has_changes_; }
   /// Returns true if the entity has never started its steps.
   bool is_empty() const { return phase_ == phase::NONE; }
-  /// Returns a text that identifies the send with `tag` in this partition, and that is the same if
-  /// the flow reaches that send again after a restore.
+  /// Returns a text that identifies the send with `tag` in this service, and that is the same if
+  /// the flow reaches that send again after a restore, also in another partition.
   std::string id_of_send(const step_tag& tag, std::uint64_t type, std::string_view send_name) const;
   void write(message::Flow::Builder out) const;
 
@@ -167,6 +167,7 @@ class step_runner final : public detail::step_control {
   function due_;
   std::uint64_t due_number_;
   std::uint64_t id_;
+  std::uint32_t first_partition_;
   std::int64_t since_ms_;
   std::string request_;
   bool is_cancelled_;

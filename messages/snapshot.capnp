@@ -39,7 +39,7 @@ struct SnapshotRequest {
 }
 
 struct ImportRecords {
-  # A built-in request of every service: one step of a restore in one partition. See
+  # A built-in request of every service: one step of a restore or a freeze in one partition. See
   # runtime/service/import_records.hpp.
   partition @0 :UInt32;
   attemptId @1 :UInt64;      # Identifies one run of the command `restore`.
@@ -50,11 +50,13 @@ struct ImportRecords {
     write @5 :Data;          # Stores records in the encoding of encode_record().
     seal @6 :Void;           # Declares that all partitions have all their records.
     finish @7 :Void;         # Erases the marker.
+    freeze @8 :Void;         # Stores the marker of a frozen partition.
+    unfreeze @9 :Void;       # Erases that marker.
   }
 
   enum State {
     empty @0;
-    occupied @1;             # The partition has records, and no marker.
+    occupied @1;             # The partition has records and no marker, or is frozen.
     loading @2;
     loaded @3;
   }

@@ -5,7 +5,8 @@
 namespace understudy::backup {
 
 acknowledged_writes locate_acknowledged_writes(agent_client& agents,
-                                               const partition_set& partitions) {
+                                               const partition_set& partitions,
+                                               bool needs_all_replicas) {
   acknowledged_writes found;
   std::map<partition_name, std::uint32_t> answers;
   std::map<partition_name, std::string> errors;
@@ -27,7 +28,8 @@ acknowledged_writes locate_acknowledged_writes(agent_client& agents,
 
   for (const auto& each : partitions) {
     const auto& layout = agents.services().at(each.service);
-    const auto needed = layout.is_multi_writer ? layout.replicas - layout.write_quorum + 1 : 1;
+    const auto copies = needs_all_replicas ? 1 : layout.write_quorum;
+    const auto needed = layout.is_multi_writer ? layout.replicas - copies + 1 : 1;
     if (answers[each] >= needed) continue;
     auto cause = errors[each];
     if (cause.empty() && !agents.unreachable().empty()) cause = agents.unreachable().front();
@@ -42,9 +44,10 @@ acknowledged_writes locate_acknowledged_writes(agent_client& agents,
   return found;
 }
 
-status synchronize_replicas(agent_client& agents, const partition_set& partitions) {
+status synchronize_replicas(agent_client& agents, const partition_set& partitions,
+                            bool needs_all_replicas) {
   const auto multi_writer = agents.with_several_writers(partitions);
-  const auto writes = locate_acknowledged_writes(agents, multi_writer);
+  const auto writes = locate_acknowledged_writes(agents, multi_writer, needs_all_replicas);
   if (!writes.gap.empty()) return failure{errc::unreachable, writes.gap};
   for (const auto& node : agents.nodes()) {
     const auto stored = agents.stored_on(node, multi_writer);

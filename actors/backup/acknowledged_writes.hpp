@@ -17,11 +17,14 @@ struct acknowledged_writes {
   std::string gap;
 };
 
+/// With `needs_all_replicas`, the positions also cover the writes that are not yet acknowledged.
 acknowledged_writes locate_acknowledged_writes(agent_client& agents,
-                                               const partition_set& partitions);
+                                               const partition_set& partitions,
+                                               bool needs_all_replicas = false);
 
 /// Waits until each reachable multi-writer replica of `partitions` has applied the entries that the
 /// other reachable replicas have now. Fails if too few replicas answer, or if a replica lags.
-status synchronize_replicas(agent_client& agents, const partition_set& partitions);
+status synchronize_replicas(agent_client& agents, const partition_set& partitions,
+                            bool needs_all_replicas = false);
 
 }  // namespace understudy::backup

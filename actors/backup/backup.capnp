@@ -31,6 +31,8 @@ struct BackupRequest {
     write @11;
     seal @12;
     finish @13;
+    freeze @14;
+    unfreeze @15;
   }
 
   struct Partition {

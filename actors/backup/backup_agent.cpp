@@ -266,6 +266,8 @@ class backup_agent final : public node_actor {
       case step::INSPECT:
       case step::BEGIN:
       case step::SEAL:
+      case step::FREEZE:
+      case step::UNFREEZE:
       case step::FINISH: return run_import_step(request, partition, on_result);
       default:
         on_result(
@@ -469,6 +471,8 @@ class backup_agent final : public node_actor {
           return out.setWrite(data_of(std::exchange(reserved_->staged_records, {})));
         case step::SEAL: return out.setSeal();
         case step::FINISH: return out.setFinish();
+        case step::FREEZE: return out.setFreeze();
+        case step::UNFREEZE: return out.setUnfreeze();
         default: return out.setInspect();
       }
     };

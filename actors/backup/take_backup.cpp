@@ -3,6 +3,7 @@
 #include "actors/backup/acknowledged_writes.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <algorithm>
@@ -13,12 +14,13 @@ namespace {
 
 constexpr int cut_attempts_max = 3;
 
-/// Removes the hidden records that have a meaning only in this cluster, such as the backup's own
-/// pause. Returns malformed input unchanged.
+/// Removes the records that have a meaning only in this cluster, such as the backup's own pause
+/// or freeze. Returns malformed input unchanged.
 std::string without_transient_records(std::string_view encoded) {
   using entities::section;
   std::string kept;
   const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
+    if (key == restore_marker_key && is_freeze_marker(value)) return;
     const auto hidden = entities::hidden_key::parse(key);
     if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier &&
                     hidden->section != section::log))
@@ -38,8 +40,9 @@ class backup_run {
     if (outcome) outcome = file_.write_manifest(make_manifest());
     if (outcome) outcome = copy_records();
     if (outcome) outcome = file_.write_summary();
-    if (!outcome) return outcome.error();
-    return backup_report{make_manifest(), file_.written()};
+    if (outcome) return backup_report{make_manifest(), file_.written()};
+    if (!may_be_frozen_) return outcome.error();
+    return failure{outcome.error().code, outcome.error().text + "; " + frozen_cluster_advice};
   }
 
  private:
@@ -48,7 +51,8 @@ class backup_run {
   status pin_snapshots() {
     const auto all = agents_.partitions([](auto&, auto&) { return true; });
     if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
-    if (auto selected = select_sources(all); !selected) return selected;
+    if (auto frozen = options_.freezes ? freeze(all) : done{}; !frozen) return frozen;
+    if (auto selected = select_sources(all); !selected || options_.freezes) return selected;
     const auto with_entities =
         agents_.partitions([](auto&, const service_layout& each) { return each.has_entities; });
     if (with_entities.size() <= 1) return done{};  // One snapshot is consistent with itself.
@@ -64,9 +68,19 @@ class backup_run {
     return select_sources(with_entities);  // A failed attempt has released some snapshots.
   }
 
+  /// With several writers, a replica executes requests until it has received the marker.
+  status freeze(const partition_set& partitions) {
+    if (!agents_.unreachable().empty())
+      return failure{errc::unreachable,
+                     "--freeze needs all nodes: " + agents_.unreachable().front()};
+    may_be_frozen_ = true;
+    const auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions));
+    return marked ? synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true) : marked;
+  }
+
   /// Pins each partition at the first node whose replica has the acknowledged writes.
   status select_sources(const partition_set& partitions) {
-    const auto writes = locate_acknowledged_writes(agents_, partitions);
+    const auto writes = locate_acknowledged_writes(agents_, partitions, options_.freezes);
     if (!writes.gap.empty())
       if (auto allowed = tolerate(writes.gap); !allowed) return allowed;
     auto remaining = partitions;
@@ -110,6 +124,7 @@ class backup_run {
 
   /// Turns a reason why the backup may be incomplete into a warning or an error.
   status tolerate(const std::string& problem) {
+    if (options_.freezes) return failure{errc::unreachable, problem};
     if (!options_.best_effort)
       return failure{errc::unreachable,
                      "cannot take a complete backup: " + problem +
@@ -151,10 +166,7 @@ class backup_run {
     if (source == source_of_.end() || source->second != node) return done{};
     copied_.insert(source->first);
     const auto encoded = text_of(records.getEncoded());
-    if (layout->second.has_entities)
-      return file_.write_records(service, records.getPartition(),
-                                 without_transient_records(encoded));
-    return file_.write_records(service, records.getPartition(), encoded);
+    return file_.write_records(service, records.getPartition(), without_transient_records(encoded));
   }
 
   manifest make_manifest() const {
@@ -170,6 +182,7 @@ class backup_run {
   std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
   partition_set copied_;
   std::vector<std::string> warnings_;
+  bool may_be_frozen_ = false;
 };
 
 }  // namespace
@@ -177,6 +190,16 @@ class backup_run {
 result<backup_report> take_backup(const transport& nodes, const backup_options& options,
                                   byte_sink sink) {
   return backup_run{nodes, options, std::move(sink)}.run();
+}
+
+/// With several writers, a replica can only erase a marker that it has received.
+status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
+  agent_client agents{nodes, attempt_id};
+  if (auto connected = agents.connect(); !connected) return connected;
+  const auto all = agents.partitions([](auto&, auto&) { return true; });
+  auto outcome = synchronize_replicas(agents, all);
+  if (outcome) outcome = first_error(agents.run_anywhere(step::UNFREEZE, all));
+  return outcome ? synchronize_replicas(agents, all) : outcome;
 }
 
 }  // namespace understudy::backup

@@ -13,11 +13,19 @@
 /// before step 1, and so its effect is in the receiver's snapshot.
 ///
 /// Clients, timers and effects never pause, because each of their steps changes one partition.
+///
+/// A backup that *freezes* the cluster replaces the pause by a marker that stops all work for good
+/// (runtime/service/import_records.hpp). The backup then holds the cluster's last state, and no
+/// timer or message runs both in this cluster and in the restored one.
 
 #include "actors/backup/agent_client.hpp"
 #include "actors/backup/backup_file.hpp"
 
 namespace understudy::backup {
+
+/// The end of the error of a backup that has failed after freezing the cluster.
+inline constexpr const char* frozen_cluster_advice =
+    "the cluster stays frozen until you run `backup --unfreeze`; you can also repeat the backup";
 
 struct backup_options {
   std::uint64_t backup_id = 0;  ///< A random number.
@@ -26,6 +34,9 @@ struct backup_options {
   /// If true, an unavailable partition causes a warning instead of an error, provided that any
   /// replica of the partition is reachable.
   bool best_effort = false;
+  /// If true, the cluster executes nothing until unfreeze_cluster(), even if the backup fails.
+  /// Needs all nodes.
+  bool freezes = false;
   std::function<void(const totals&)> on_progress = [](const totals&) {};
 };
 
@@ -38,5 +49,8 @@ struct backup_report {
 /// a valid backup.
 result<backup_report> take_backup(const transport& nodes, const backup_options& options,
                                   byte_sink sink);
+
+/// Lets a frozen cluster continue. `attempt_id` is a random number.
+status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id);
 
 }  // namespace understudy::backup

@@ -49,9 +49,9 @@ void report_outcome(const node_context& node, const std::string& group, const pe
   const bool lacks_room = reason == OUT_OF_MEMORY || reason == DISK_FULL || reason == OVERLOADED;
   const bool is_silent = reason == TIMED_OUT || reason == NO_LEADER || reason == UNREACHABLE;
   if (!is_silent && !batch.read_only) node.failures->record_response(group);
-  // The metadata group and a restore have findings of their own.
-  if (!(is_silent || lacks_room) || group == metadata_group_name ||
-      result.text == unfinished_restore_reason || result.text == rights_withdrawn_text)
+  // The metadata group, a restore and a freeze have findings of their own.
+  if (!(is_silent || lacks_room) || group == metadata_group_name || is_marker_reason(result.text) ||
+      result.text == rights_withdrawn_text)
     return;
   const auto now = node.ports.clock->now();
   node.failures->record_failure(group, result.text, lacks_room, now);

@@ -12,11 +12,17 @@ namespace understudy::backup {
 
 namespace {
 
-/// Returns the action to audit: only the steps that grant access to the records are logged.
+/// Returns the action to audit: only the steps that grant access to the records, or that stop or
+/// start the services, are logged.
 const char* audited_action(const std::string& body) {
   capnp::FlatArrayMessageReader reader{as_words(body)};
-  const auto action = reader.getRoot<message::BackupRequest>().getStep();
-  return action == step::PIN ? "backup" : action == step::BEGIN ? "restore" : nullptr;
+  switch (reader.getRoot<message::BackupRequest>().getStep()) {
+    case step::PIN: return "backup";
+    case step::BEGIN: return "restore";
+    case step::FREEZE: return "freeze";
+    case step::UNFREEZE: return "unfreeze";
+    default: return nullptr;
+  }
 }
 
 /// Returns the result in the BackupReply `body`, whose HTTP status is always 200. A partial success

@@ -412,8 +412,8 @@ void role_base::fill_status(message::ServiceStatus::Builder status) {
                      now() - *store_->leaderless_since < election_grace(node().timing));
   status.setLastEpoch(log().last_epoch().value);
   status.setIncomplete(log().last_index() < store_->consistent_index);
-  if (is_restore_marker(store_->state->get(restore_marker_key)))
-    status.setReason(unfinished_restore_reason);
+  if (const auto* reason = marker_reason(store_->state->get(restore_marker_key)))
+    status.setReason(reason);
   status.setCommitIndex(store_->commit.value);
   status.setAppliedIndex(store_->applied.value);
   status.setRecords(store_->state->size());

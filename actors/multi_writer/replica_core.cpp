@@ -472,9 +472,9 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
   if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
     status.setReason(catch_up_reason());
-  if (is_serving() && !is_merging() &&
-      is_restore_marker(open_->data->records().get(restore_marker_key).value))
-    status.setReason(unfinished_restore_reason);
+  if (!is_serving() || is_merging()) return;
+  if (const auto* reason = marker_reason(open_->data->records().get(restore_marker_key).value))
+    status.setReason(reason);
 }
 
 /// If the store is still opening, on_opened() terminates the actor.

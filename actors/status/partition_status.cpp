@@ -137,7 +137,7 @@ void fill_defaults(service_status::Builder out) {
 
 std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
   const std::string reason = status.getReason();
-  if (reason == unfinished_restore_reason || status.getCannotCommit()) return name + ": " + reason;
+  if (is_marker_reason(reason) || status.getCannotCommit()) return name + ": " + reason;
   const bool has_leader = status.getLeader().size() > 0;
   switch (status.getRole()) {
     case message::Role::ACTIVE:

@@ -65,7 +65,7 @@ std::string forwarding_unready_reason(const node_snapshot& view, const std::stri
     if (reason.empty() || status.getRole() == message::Role::REJECTING ||
         status.getCannotCommit() || lacks_leader ||
         (status.getRole() == message::Role::PROXY && status.getReason().size() > 0) ||
-        status.getReason() == unfinished_restore_reason)
+        is_marker_reason(status.getReason().cStr()))
       return reason;
     if (reaches_majority_through(view, row, node_id_of(status.getLeader().cStr()))) return {};
   }

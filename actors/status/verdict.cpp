@@ -224,16 +224,23 @@ void add_dial_errors(const cluster_health& health, std::vector<finding>& found) 
                      "check that " + failed.first + " runs at this address"});
 }
 
-void add_unfinished_restore(const cluster_health& health, std::vector<finding>& found) {
+void add_restore_or_freeze(const cluster_health& health, std::vector<finding>& found) {
   for (const auto& node : health.nodes) {
     if (!node.status) continue;
-    for (auto service : node.status->getServices())
+    for (auto service : node.status->getServices()) {
+      if (service.getReason() == frozen_cluster_reason)
+        return found.push_back(
+            {health_level::unavailable,
+             fmt::format("{} rejects all requests, because a backup has frozen it",
+                         service.getName().cStr()),
+             "use the new cluster, or stop it and run the command backup --unfreeze"});
       if (service.getReason() == unfinished_restore_reason)
         return found.push_back(
             {health_level::unavailable,
              fmt::format("{} rejects all requests, because a restore has not finished",
                          service.getName().cStr()),
              "wait for the command restore, or run it again if it was interrupted"});
+    }
   }
 }
 
@@ -535,7 +542,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
              "start the nodes, or check their admin addresses and the network"}};
   std::vector<finding> found;
   add_outages(health, found);
-  add_unfinished_restore(health, found);
+  add_restore_or_freeze(health, found);
   add_metadata_majority(health, found);
   add_unreachable_nodes(health, found);
   add_split_brains(health, found);

@@ -256,7 +256,7 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
     if (const auto old = kept->second.extract(number)) kept_bytes_ -= old.mapped().size();
     if (kept->second.empty()) work.kept_messages.erase(kept);
   }
-  if (!value || !work.keeps_messages || is_restore_marker(get(restore_marker_key))) return;
+  if (!value || !work.keeps_messages || marker_reason(get(restore_marker_key))) return;
   if (work.scan_cursor && !mutant(bug::scanned_message_kept)) return;
   if (kept_bytes_ + value->size() > kept_message_bytes_max) {
     for (auto& each : partitions_) each.kept_messages.clear();

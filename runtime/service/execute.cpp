@@ -241,7 +241,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
                              record_view& records, const node_context& node,
                              std::size_t bytes_max) {
   try {
-    if (is_restore_marker(records.get(restore_marker_key))) return {};
+    if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
     const handler_scope scope{*node.ports.busy_heartbeat, periodic.label};
     request_budget budget{request_limits{bytes_max}};
     guarded_view guard{target, records, budget};

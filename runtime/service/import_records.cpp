@@ -14,17 +14,22 @@ using message::ImportRecords;
 
 /// The value of the marker record: the magic number and three fields, each of 8 bytes.
 struct restore_marker {
+  enum class phase : std::uint64_t { loading, loaded, frozen };
+
   static constexpr std::string_view magic = "UNDSRSTR";
   static constexpr std::size_t bytes = 32;
 
   std::uint64_t backup_id = 0;
   std::uint64_t attempt_id = 0;
-  bool is_loaded = false;
+  phase state = phase::loading;
+
+  bool is_loaded() const { return state == phase::loaded; }
+  bool is_frozen() const { return state == phase::frozen; }
 
   static std::optional<restore_marker> decode(const record_bytes& value) {
     if (!value || value->size() != bytes || !value->starts_with(magic)) return std::nullopt;
     const auto* fields = value->data() + magic.size();
-    return restore_marker{get_u64(fields), get_u64(fields + 8), get_u64(fields + 16) != 0};
+    return restore_marker{get_u64(fields), get_u64(fields + 8), phase{get_u64(fields + 16)}};
   }
 
   void store(record_view& records) const {
@@ -33,7 +38,7 @@ struct restore_marker {
     value += magic;
     put_u64(value, backup_id);
     put_u64(value, attempt_id);
-    put_u64(value, is_loaded ? 1 : 0);
+    put_u64(value, static_cast<std::uint64_t>(state));
     records.overwrite(restore_marker_key, std::move(value));
   }
 };
@@ -44,8 +49,9 @@ void inspect_partition(record_view& records, const std::optional<restore_marker>
   records.read_only();
   // Depends on all records, so the reply's log index covers every earlier write.
   const bool is_empty = records.empty();
-  if (!marker) return reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
-  reply.setState(marker->is_loaded ? state::LOADED : state::LOADING);
+  if (!marker || marker->is_frozen())
+    return reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
+  reply.setState(marker->is_loaded() ? state::LOADED : state::LOADING);
   reply.setBackupId(marker->backup_id);
 }
 
@@ -57,46 +63,69 @@ void write_imported_records(record_view& records, std::string_view encoded) {
   if (!is_valid) throw rejected{"the imported records are malformed"};
 }
 
+/// Uses the reserves, because a full cluster is a common reason to move into a larger one.
+void set_frozen(record_view& records, const std::optional<restore_marker>& marker, bool is_frozen) {
+  if (marker && !marker->is_frozen()) throw rejected{unfinished_restore_reason};
+  records.use_reserve();
+  if (is_frozen) return restore_marker{.state = restore_marker::phase::frozen}.store(records);
+  if (marker) records.erase(restore_marker_key);
+}
+
 void import_records(record_view& records, capnp::AnyPointer::Reader body,
                     capnp::MessageBuilder& reply_message) {
   const auto request = body.getAs<ImportRecords>();
   const auto reply = reply_message.initRoot<ImportRecords::Reply>();
   const auto marker = restore_marker::decode(records.get(restore_marker_key));
-  const bool is_same_attempt = marker && marker->attempt_id == request.getAttemptId();
+  const bool is_same_attempt =
+      marker && !marker->is_frozen() && marker->attempt_id == request.getAttemptId();
   constexpr const char* superseded = "another restore has taken over the partition";
   switch (request.which()) {
     case ImportRecords::INSPECT: return inspect_partition(records, marker, reply);
     case ImportRecords::BEGIN:
       if (is_same_attempt) return;
-      if (marker)
+      if (marker && !marker->is_frozen())
         records.clear();
       else if (!records.empty())
         throw rejected{"the partition is not empty"};
       return restore_marker{request.getBackupId(), request.getAttemptId()}.store(records);
     case ImportRecords::WRITE:
-      if (!is_same_attempt || marker->is_loaded) throw rejected{superseded};
+      if (!is_same_attempt || marker->is_loaded()) throw rejected{superseded};
       return write_imported_records(records, text_of(request.getWrite()));
     case ImportRecords::SEAL:
       if (!is_same_attempt) throw rejected{superseded};
-      return restore_marker{marker->backup_id, marker->attempt_id, true}.store(records);
+      return restore_marker{marker->backup_id, marker->attempt_id, restore_marker::phase::loaded}
+          .store(records);
     case ImportRecords::FINISH:
       if (!marker) return;
-      if (!marker->is_loaded || marker->backup_id != request.getBackupId())
+      if (!marker->is_loaded() || marker->backup_id != request.getBackupId())
         throw rejected{superseded};
       return records.erase(restore_marker_key);
+    case ImportRecords::FREEZE: return set_frozen(records, marker, !mutant(bug::freeze_ignored));
+    case ImportRecords::UNFREEZE: return set_frozen(records, marker, false);
   }
   throw rejected{"this node does not know the step of the restore; finish the upgrade"};
 }
 
 }  // namespace
 
-bool is_restore_marker(const record_bytes& value) {
-  return restore_marker::decode(value) && !mutant(bug::restore_with_running_relay);
+const char* marker_reason(const record_bytes& value) {
+  const auto marker = restore_marker::decode(value);
+  if (!marker || mutant(bug::restore_with_running_relay)) return nullptr;
+  return marker->is_frozen() ? frozen_cluster_reason : unfinished_restore_reason;
 }
 
-std::optional<rejection> reject_during_restore(message::Request::Reader request) {
-  if (request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
-  return rejection{message::Reason::OVERLOADED, unfinished_restore_reason};
+bool is_freeze_marker(const record_bytes& value) {
+  const auto marker = restore_marker::decode(value);
+  return marker && marker->is_frozen();
+}
+
+bool is_marker_reason(std::string_view text) {
+  return text == unfinished_restore_reason || text == frozen_cluster_reason;
+}
+
+std::optional<rejection> reject_for_marker(const char* reason, message::Request::Reader request) {
+  if (reason == nullptr || request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
+  return rejection{message::Reason::OVERLOADED, reason};
 }
 
 const service::request_type& import_request_type() {

@@ -85,11 +85,11 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
   replies.reserve(requests.size());
   const auto bytes_max = 2 * self->group().limits.frame_bytes;
   auto& bytes = slice.progress.reply_bytes;
-  const bool is_restoring = is_restore_marker(base.get(restore_marker_key));
+  const auto* marked = marker_reason(base.get(restore_marker_key));
   while (const auto next = slice.next()) {
     prefetch_records(base, requests, next->position);
     const auto request = requests[next->position];
-    auto refusal = is_restoring ? reject_during_restore(request) : std::nullopt;
+    auto refusal = reject_for_marker(marked, request);
     if (next->refusal != nullptr) refusal = *next->refusal;
     if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
     replies.push_back(

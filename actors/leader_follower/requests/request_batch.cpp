@@ -113,7 +113,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
   limits.read_only = submitted.getReadOnly();
   limits.is_pinned = !from.epoch.is_none();
-  limits.is_restoring = is_restore_marker(uncommitted_.get(restore_marker_key));
+  limits.marker_reason = marker_reason(uncommitted_.get(restore_marker_key));
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
   limits.replied_bytes = slice.progress.reply_bytes;
@@ -201,7 +201,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (limits.stopping)
     return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
   if (refusal != nullptr) return reject(session, sequence, *refusal);
-  if (auto cause = limits.is_restoring ? reject_during_restore(request) : std::nullopt)
+  if (auto cause = reject_for_marker(limits.marker_reason, request))
     return reject(session, sequence, std::move(*cause));
   if (limits.replied_bytes >= limits.reply_bytes)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});

@@ -45,9 +45,9 @@ struct batch_limits {
   bool has_spare_reserve = false;
   /// If true, a leadership transfer is in progress and requests are redirected.
   bool stopping = false;
-  bool read_only = false;     ///< If true, requests that may change records are rejected.
-  bool is_pinned = false;     ///< True for a retry that is pinned to this leader.
-  bool is_restoring = false;  ///< If true, only the steps of a restore are executed.
+  bool read_only = false;               ///< If true, requests that may change records are rejected.
+  bool is_pinned = false;               ///< True for a retry that is pinned to this leader.
+  const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
   /// The members whose memory limits apply in addition to the leader's limit. May be null.
   const group_configuration* members = nullptr;
   /// Later entries would be committed too late. The leader then accepts only the writes that group

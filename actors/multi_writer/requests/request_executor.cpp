@@ -95,10 +95,10 @@ struct request_executor::batch_context {
   crdt::version_vector token;
   executed_batch result;
   std::optional<rejection> reject_all = {};
-  const rejection* refusal = nullptr;  ///< The reason to reject the current request, if fresh.
-  bool repeated = false;               ///< True if a reply was taken from an earlier attempt.
-  bool is_restoring = false;           ///< If true, only the steps of a restore are executed.
-  std::size_t replied_bytes = 0;       ///< The size of the replies so far.
+  const rejection* refusal = nullptr;   ///< The reason to reject the current request, if fresh.
+  bool repeated = false;                ///< True if a reply was taken from an earlier attempt.
+  const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
+  std::size_t replied_bytes = 0;        ///< The size of the replies so far.
 
   session_id session() const { return {requests.getSession()}; }
 };
@@ -122,8 +122,8 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
                       crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
                       {.client = from.node, .required = options.required}};
   batch.reject_all = check_batch(batch);
-  batch.is_restoring =
-      !batch.reject_all && is_restore_marker(store_.records().get(restore_marker_key).value);
+  if (!batch.reject_all)
+    batch.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
   store_.clock().observe({requests.getFirstSentAt()});
   store_.requests().advance(batch.session(), {requests.getFirstPending()});
 
@@ -255,7 +255,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                         const request_metadata& idempotency, request_reply& reply) {
   auto& view = batch.view;
   view.reset();
-  if (auto refusal = batch.is_restoring ? reject_during_restore(request) : std::nullopt)
+  if (auto refusal = reject_for_marker(batch.marker_reason, request))
     return reject(reply, std::move(*refusal));
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = handler_times_.run([&] {

@@ -1,6 +1,7 @@
 #include "actors/backup/restore_backup.hpp"
 
 #include "actors/backup/acknowledged_writes.hpp"
+#include "actors/backup/repartitioner.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
@@ -19,6 +20,25 @@ using namespace std::chrono_literals;
 using partition_state = message::ImportRecords::State;
 
 constexpr int write_attempts_max = 10;
+/// Bounds the records that wait in the command for their partitions' next writes.
+constexpr std::size_t batched_bytes_max = 32u << 20;
+/// How much of the file a survey reads between two renewals of the nodes' reservations.
+constexpr std::uint64_t survey_keep_alive_bytes = 16u << 20;
+
+/// Returns the error for a cluster whose `count` is no multiple of the backup's `saved` count.
+failure partition_count_error(const std::string& name, std::uint32_t saved, std::uint32_t count) {
+  constexpr std::uint32_t listed_max = 4;
+  const auto factor_max = partitions_max / std::max(saved, 1u);
+  auto counts = std::to_string(saved);
+  for (std::uint32_t factor = 2; factor <= std::min(factor_max, listed_max); ++factor)
+    counts += fmt::format(", {}", factor * saved);
+  if (factor_max > listed_max) counts += fmt::format(", ... {}", factor_max * saved);
+  return {errc::invalid_config,
+          fmt::format(
+              "{0} has {1} partitions in the backup, and {2} in this cluster, which is not "
+              "a multiple: create the cluster with `partitions` in [service.{0}] set to one of {3}",
+              name, saved, count, counts)};
+}
 
 /// Checks that the program assigns the keys of a block to the block's partition.
 status check_ownership(const std::vector<service>& services, const manifest& content,
@@ -52,7 +72,7 @@ class restore_run {
     const auto size = read_file(file_, {std::bind_front(&restore_run::begin, this),
                                         std::bind_front(&restore_run::on_records, this)});
     auto outcome = size ? end() : size.error();
-    if (outcome) return restore_report{content_, *size};
+    if (outcome) return restore_report{content_, *size, multiplied_};
     return failure{outcome.error().code,
                    has_begun_ ? "the restore was interrupted: " + outcome.error().text +
                                     "; the cluster rejects requests until you run the restore again"
@@ -64,6 +84,7 @@ class restore_run {
     content_ = content;
     const auto is_loaded = check_cluster();
     if (!is_loaded) return is_loaded.error();
+    if (auto prepared = *is_loaded ? done{} : prepare_repartitioner(); !prepared) return prepared;
     has_begun_ = true;
     is_loaded_ = *is_loaded;
     if (is_loaded_) return done{};
@@ -97,11 +118,10 @@ class restore_run {
         return failure{errc::invalid_config,
                        "the backup has the service " + name +
                            ", which this cluster lacks or does not replicate"};
-      if (found->second.partitions != count)
-        return failure{errc::invalid_config,
-                       fmt::format("{0} has {1} partitions in the backup, and {2} in this cluster: "
-                                   "create the cluster with `partitions = {1}` in [service.{0}]",
-                                   name, count, found->second.partitions)};
+      const auto new_count = found->second.partitions;
+      if (count == 0 || new_count % count != 0)
+        return partition_count_error(name, count, new_count);
+      if (new_count != count) multiplied_[name] = new_count;
     }
     partitions_ = agents_.partitions(
         [this](const std::string& name, auto&) { return content_.partitions.contains(name); });
@@ -139,7 +159,8 @@ class restore_run {
   }
 
   status seal() {
-    auto outcome = flush();
+    auto outcome = repartitioner_ ? repartitioner_->write_positions(sink_) : done{};
+    if (outcome) outcome = flush_all();
     if (outcome) outcome = synchronize();
     if (outcome) outcome = run_step(step::SEAL);
     return outcome ? synchronize() : outcome;
@@ -150,32 +171,83 @@ class restore_run {
         [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
   }
 
-  /// Regroups the records of consecutive blocks into writes of the size that the nodes prefer.
+  status prepare_repartitioner() {
+    if (multiplied_.empty()) return done{};
+    std::map<std::string, repartitioned_service> services;
+    for (const auto& [name, count] : content_.partitions) {
+      const auto definition = std::ranges::find(options_.services, name, &service::name);
+      if (definition == options_.services.end())
+        return failure{errc::invalid_config, "this program lacks the service " + name +
+                                                 "; run the restore with the program of the nodes"};
+      const auto& layout = agents_.services().at(name);
+      if (layout.has_entities && !file_.size) return needs_survey_error(name);
+      services[name] = {&*definition, count, layout.partitions};
+    }
+    repartitioner_.emplace(std::move(services));
+    return file_.size && repartitioner_->needs_survey() ? survey() : done{};
+  }
+
+  status survey() {
+    std::uint64_t renewed_at = 0;
+    const auto read =
+        read_file(file_, {[this](const manifest& found) {
+                            return found.backup_id == content_.backup_id ? status{done{}}
+                                                                         : changed_file_error();
+                          },
+                          [&](message::BackupRecords::Reader records, const totals& progress) {
+                            options_.on_progress(restore_phase::surveying, progress);
+                            if (progress.bytes >= renewed_at + survey_keep_alive_bytes) {
+                              renewed_at = progress.bytes;
+                              agents_.keep_alive();
+                            }
+                            return repartitioner_->survey(records);
+                          }});
+    if (!read) return read.error();
+    repartitioner_->finish_survey();
+    return done{};
+  }
+
   status add_records(message::BackupRecords::Reader records) {
+    if (repartitioner_) return repartitioner_->rewrite(records, sink_);
     const std::string name = records.getService();
-    const auto& layout = agents_.services().at(name);
-    const partition_name target{name, {records.getPartition(), layout.partitions}};
-    auto outcome = target == batch_target_ ? status{done{}} : flush();
-    batch_target_ = target;
+    status outcome = done{};
     (void)decode_records(text_of(records.getEncoded()), [&](auto key, auto value) {
-      if (!outcome) return;
-      if (batch_.size() + key.size() + value.size() > agents_.write_bytes_max()) outcome = flush();
-      encode_record(key, value, batch_);
+      if (outcome) outcome = add_record(name, records.getPartition(), key, value);
     });
     return outcome;
   }
 
+  /// Regroups the records into writes of the size that the nodes prefer.
+  status add_record(const std::string& service, std::uint32_t index, std::string_view key,
+                    std::string_view value) {
+    const partition_name target{service, {index, agents_.services().at(service).partitions}};
+    auto& batch = batches_[target];
+    if (batch.size() + key.size() + value.size() > agents_.write_bytes_max())
+      if (auto written = flush(target, batch); !written) return written;
+    const auto size_before = batch.size();
+    encode_record(key, value, batch);
+    batched_bytes_ += batch.size() - size_before;
+    return batched_bytes_ > batched_bytes_max ? flush_all() : done{};
+  }
+
+  status flush_all() {
+    for (auto& [target, batch] : batches_)
+      if (auto written = flush(target, batch); !written) return written;
+    batches_.clear();
+    return done{};
+  }
+
   /// Sends the batch to a node with a replica, and after an error to the next node.
-  status flush() {
+  status flush(const partition_name& target, std::string& batch) {
     const auto nodes = agents_.nodes();
     auto next = static_cast<std::size_t>(
         std::ranges::find_if(
-            nodes,
-            [this](auto& node) { return !agents_.stored_on(node, {batch_target_}).empty(); }) -
+            nodes, [&](auto& node) { return !agents_.stored_on(node, {target}).empty(); }) -
         nodes.begin());
     const auto written =
-        retry([&] { return agents_.write(nodes[next++ % nodes.size()], batch_target_, batch_); });
-    batch_.clear();
+        retry([&] { return agents_.write(nodes[next++ % nodes.size()], target, batch); });
+    batched_bytes_ -= batch.size();
+    std::string{}.swap(batch);  // Also frees the capacity.
     if (++flush_count_ % 16 == 0) agents_.keep_alive();
     return written;
   }
@@ -197,8 +269,11 @@ class restore_run {
   bool has_begun_ = false;
   bool is_loaded_ = false;  ///< True if an earlier attempt has written all records.
   partition_set partitions_;
-  partition_name batch_target_;
-  std::string batch_;  ///< The encoded records of the next write.
+  std::map<std::string, std::uint32_t> multiplied_;  ///< See restore_report::multiplied.
+  std::optional<repartitioner> repartitioner_;
+  const record_sink sink_ = std::bind_front(&restore_run::add_record, this);
+  std::map<partition_name, std::string> batches_;  ///< The encoded records of the next writes.
+  std::size_t batched_bytes_ = 0;
   std::uint64_t flush_count_ = 0;
 };
 

@@ -11,6 +11,9 @@
 /// Nothing changes before step 3. A restore that is interrupted before the end of step 5 starts
 /// over when it is repeated. Afterwards, some partitions may already have accepted new writes, so a
 /// repeated restore only completes step 6. See runtime/service/import_records.hpp.
+///
+/// If the cluster has more partitions than the backup, a repartitioner rewrites the records in step
+/// 4. For entities, it first reads the file once more, before step 3.
 
 #include <understudy/service.hpp>
 
@@ -19,7 +22,7 @@
 
 namespace understudy::backup {
 
-enum class restore_phase { verifying, writing };
+enum class restore_phase { verifying, surveying, writing };
 
 struct restore_options {
   std::uint64_t attempt_id = 0;  ///< A random number.
@@ -31,6 +34,8 @@ struct restore_options {
 struct restore_report {
   manifest content;
   totals size;
+  /// The new partition count of each service that has more partitions than in the backup.
+  std::map<std::string, std::uint32_t> multiplied = {};
 };
 
 /// Verifies a backup file without contacting a cluster. Returns the errors of read_file().

@@ -97,7 +97,8 @@ status ensure_partition_count(disk& storage, const std::string& service, std::ui
                        partition_count_text(*stored_count) + ", and the configuration has " +
                        std::to_string(count) + ": the number never changes; set service." +
                        service + ".partitions = " + std::to_string(*stored_count) +
-                       ", or start with empty data directories on all nodes"};
+                       ", or start with empty data directories on all nodes; `restore` can load a "
+                       "backup into a multiple of its partitions"};
   return count == 1 ? status{done{}} : write_count(storage, data_directory, count);
 }
 

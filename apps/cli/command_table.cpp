@@ -304,15 +304,19 @@ void add_target_options(command_parser& parser, cli_options& cli) {
 
 void add_backup_commands(command_parser& parser, cli_options& cli) {
   auto* save = parser.add_command("backup", "Write the data of the running cluster to one file");
-  save->add_option("--to", cli.backup.to, "The file to write, or - for the standard output")
-      ->required();
+  save->add_option("--to", cli.backup.to, "The file to write, or - for the standard output");
   save->add_option("-n,--node", cli.backup.node,
                    "Prefer this node's replicas (default: the first reachable node)");
   save->add_flag("--best-effort", cli.backup.best_effort,
                  "Save the available data even if acknowledged writes may be missing");
+  save->add_flag("--freeze", cli.backup.freeze,
+                 "First stop all requests, timers and effects, in order to move to a new cluster")
+      ->excludes("--best-effort");
+  save->add_flag("--unfreeze", cli.backup.unfreeze, "Let a frozen cluster continue; take no backup")
+      ->excludes("--to", "--node", "--best-effort", "--freeze");
   save->footer(
-      "The backup holds every write that was acknowledged before the command started. Clients\n"
-      "are not paused. An existing file is replaced only by a complete backup.");
+      "The backup holds every write that was acknowledged before the command started. Without\n"
+      "--freeze, clients are not paused. An existing file is replaced only by a complete backup.");
 
   auto* load = parser.add_command("restore", "Load a backup into a running, empty cluster");
   load->add_option("--from", cli.restore.from, "The backup file, or - for the standard input")
@@ -321,8 +325,8 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
                  "Check and describe the file, without contacting a cluster");
   load->footer(
       "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
-      "but needs the same `partitions`. The cluster rejects requests until the restore has\n"
-      "finished. After an interruption, run the command again.");
+      "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
+      "has finished. After an interruption, run the command again.");
 }
 
 }  // namespace

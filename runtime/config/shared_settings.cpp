@@ -184,7 +184,9 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
                    "\"" + each.name + "\" has replication = \"" +
                        std::string{traits_of(each.replication).name} +
                        "\" and partitions = " + std::to_string(each.partitions) +
-                       ", which cannot change; keep both, or restore a backup into a new cluster"};
+                       ", which cannot change in this cluster; keep both, or move the data with "
+                       "`backup --freeze` and `restore` into a new cluster, with any replication "
+                       "and the same partitions or a multiple"};
   }
   return after;
 }

@@ -4,6 +4,8 @@
 ///
 /// partition_of() is part of the on-disk format, because the function determines where a record is
 /// stored. Neither the function nor the partition count of a service with data may ever change.
+/// Partition i of P has the same keys as the partitions ki to ki + k - 1 of kP, which lets a
+/// restore multiply the count.
 
 #include "messages/ids.hpp"
 

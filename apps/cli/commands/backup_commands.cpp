@@ -178,9 +178,18 @@ std::string describe_backup(const backup::manifest& content, const backup::total
                      describe_size(size));
 }
 
+int unfreeze(const cluster_config& config) {
+  const auto outcome = backup::unfreeze_cluster(admin_transport(config, {}), random_attempt_id());
+  if (!outcome) return report_failure("the cluster may still be frozen: " + outcome.error().text);
+  print_line("cluster {} is not frozen any more", config.name);
+  return exit_ok;
+}
+
 }  // namespace
 
 int run_backup_command(const cluster_config& config, const backup_command_options& options) {
+  if (options.unfreeze) return unfreeze(config);
+  if (options.to.empty()) return usage_error("--to is required");
   if (!options.node.empty() && admin_nodes(config, options.node).empty())
     return usage_error("--node: there is no node " + options.node + " with an admin address");
   backup_target target;
@@ -194,14 +203,20 @@ int run_backup_command(const cluster_config& config, const backup_command_option
        .cluster = config.name,
        .now_ms = now / std::chrono::milliseconds{1},
        .best_effort = options.best_effort,
+       .freezes = options.freeze,
        .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},
       [&](std::string_view bytes) { return target.append(bytes); });
   progress.clear();
-  if (const auto saved = report ? target.commit() : status{report.error()}; !saved)
-    return report_failure("no backup was written: " + saved.error().text);
+  if (!report) return report_failure("no backup was written: " + report.error().text);
+  if (const auto saved = target.commit(); !saved)
+    return report_failure(fmt::format("no backup was written: {}{}{}", saved.error().text,
+                                      options.freeze ? "; " : "",
+                                      options.freeze ? backup::frozen_cluster_advice : ""));
   print_backup_warnings((*report).content);
   print_line(options.to == "-" ? stderr : stdout, "saved to {}: {}", target.name(),
              describe_backup((*report).content, (*report).size));
+  if (options.freeze)
+    print_line(stderr, "cluster {} is frozen; `backup --unfreeze` lets it continue", config.name);
   return exit_ok;
 }
 
@@ -215,9 +230,12 @@ int run_restore_command(const app& application, const cluster_config* config,
       random_attempt_id(), application.services,
       [&](backup::restore_phase phase, const backup::totals& size) {
         const auto total = (*source).size;
-        progress.show(fmt::format(
-            "{}: {}{}", phase == backup::restore_phase::verifying ? "verifying" : "restoring",
-            describe_size(size), total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
+        progress.show(fmt::format("{}: {}{}",
+                                  phase == backup::restore_phase::verifying   ? "verifying"
+                                  : phase == backup::restore_phase::surveying ? "planning"
+                                                                              : "restoring",
+                                  describe_size(size),
+                                  total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
       }};
   const auto report = options.verify_only
                           ? backup::verify_backup(*source, settings)
@@ -227,6 +245,8 @@ int run_restore_command(const app& application, const cluster_config* config,
   print_backup_warnings((*report).content);
   print_line("{} {}: {}", options.verify_only ? "verified" : "restored", options.from,
              describe_backup((*report).content, (*report).size));
+  for (const auto& [name, count] : (*report).multiplied)
+    print_line("{} now has {} partitions", name, count);
   return exit_ok;
 }
 

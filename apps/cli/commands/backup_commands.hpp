@@ -11,6 +11,8 @@ struct backup_command_options {
   std::string to;    ///< The file to create or replace, or "-" for the standard output.
   std::string node;  ///< The preferred source of the records. Empty selects the first node.
   bool best_effort = false;
+  bool freeze = false;
+  bool unfreeze = false;  ///< If true, the command takes no backup.
 };
 
 struct restore_command_options {

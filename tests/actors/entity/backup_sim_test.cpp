@@ -1,142 +1,16 @@
 // Tests backup and restore in the simulated cluster, with every replication pattern.
-#include "actors/backup/backup_agent.hpp"
-#include "actors/backup/restore_backup.hpp"
-#include "actors/backup/take_backup.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/state.hpp"
-#include "tests/actors/entity/courier_cluster.hpp"
+#include "tests/actors/entity/backup_cluster.hpp"
 #include "tests/support/colliding_keys.hpp"
-#include "tests/support/record_counter.hpp"
 
 #include <random>
 
-#include "tests/support/record_counter.capnp.h"
-
 namespace courier {
 namespace {
-
-using namespace std::chrono_literals;
-using us::replication_pattern;
-using us::backup::step;
-
-constexpr replication_pattern backup_patterns[]{replication_pattern::leader_follower,
-                                                replication_pattern::leader_leader,
-                                                replication_pattern::leaderless};
-
-us::app courier_and_counter_app() {
-  auto application = courier_app();
-  application.services.push_back(counter_service());
-  return application;
-}
-
-template <class T>
-std::string error_text(const us::result<T>& outcome) {
-  return outcome ? "" : outcome.error().text;
-}
-
-us::backup::byte_source source_of(const std::string& file) {
-  return {"the file", file.size(),
-          [&file](std::uint64_t offset, std::size_t count) { return file.substr(offset, count); }};
-}
-
-/// Gives the counter service the replication and the partitions of the first service.
-us::cluster_options with_counter_settings(us::cluster_options options) {
-  options.configure = [](us::cluster_config& config) {
-    auto settings = config.services.front();
-    settings.name = "counter";
-    config.services.push_back(std::move(settings));
-  };
-  return options;
-}
-
-/// A cluster together with the commands `backup` and `restore`.
-class backup_cluster : public courier_cluster {
- public:
-  explicit backup_cluster(us::cluster_options options,
-                          const us::app_factory& factory = courier_and_counter_app)
-      : courier_cluster(with_counter_settings(std::move(options)), factory),
-        services_(factory().services) {
-    advance(1s);
-  }
-
-  /// Runs before each request of a command. Returning false loses the request.
-  std::function<bool(const std::string& node, step)> before_call = [](auto&, step) { return true; };
-
-  us::result<std::string> backup(bool best_effort = false) {
-    std::string file;
-    const auto report = us::backup::take_backup(
-        connect(), {.backup_id = world().random().next(), .best_effort = best_effort},
-        [&](std::string_view bytes) -> us::status {
-          file += bytes;
-          return us::done{};
-        });
-    if (!report) return report.error();
-    warnings = (*report).content.warnings;
-    return file;
-  }
-
-  /// Returns the text of the error, or an empty string.
-  std::string restore(const std::string& file) {
-    return error_text(us::backup::restore_backup(connect(), source_of(file),
-                                                 {world().random().next(), services_}));
-  }
-
-  us::call_result<counter::Total> start_add(const std::string& at, const std::string& name,
-                                            std::int64_t amount = 1) {
-    return client_at(at).call<counter::Add, counter::Total>(us::service_ref{"counter"},
-                                                            [&](auto add) {
-                                                              add.setName(name);
-                                                              add.setAmount(amount);
-                                                            });
-  }
-  /// Returns the counter's new value, or -1 if the request fails.
-  std::int64_t add(const std::string& at, const std::string& name, std::int64_t amount = 1) {
-    const auto call = start_add(at, name, amount).wait();
-    return call.done() ? call.reply().getValue() : -1;
-  }
-  static std::string long_name(int number) {
-    return std::to_string(number) + std::string(20'000, '.');
-  }
-  void fill(int count) {
-    for (int i = 0; i < count; ++i) ASSERT_EQ(add("a", long_name(i), i + 1), i + 1);
-  }
-  void expect_filled(int count) {
-    for (int i = 0; i < count; ++i)
-      EXPECT_EQ(add(nodes()[static_cast<std::size_t>(i) % nodes().size()], long_name(i), 0), i + 1);
-  }
-
-  std::vector<std::string> warnings;
-
- private:
-  us::backup::transport connect() {
-    return {nodes(), [this](auto& at, std::string request, bool) { return call(at, request); },
-            [this](std::chrono::milliseconds delay) { advance(delay); }};
-  }
-
-  us::result<std::string> call(const std::string& at, const std::string& request) {
-    capnp::FlatArrayMessageReader reader{us::as_words(request)};
-    const bool is_delivered =
-        before_call(at, reader.getRoot<us::message::BackupRequest>().getStep());
-    advance(3ms);
-    const auto reply = std::make_shared<std::optional<std::string>>();
-    if (is_delivered && node(at).running() && !node(at).paused()) {
-      const auto starts = node(at).start_count();
-      node(at).call([&] {
-        us::post(node(at).context()->registry->find(us::backup::agent_key()),
-                 us::backup::backup_call{request, [reply](std::string body) { *reply = body; }});
-      });
-      (void)advance_until(
-          [&] { return *reply || !node(at).running() || node(at).start_count() != starts; }, 15s);
-    }
-    if (*reply) return **reply;
-    return us::failure{us::errc::unreachable, "no response"};
-  }
-
-  std::vector<us::service> services_;
-};
 
 class Backup : public testing::TestWithParam<replication_pattern> {
  protected:
@@ -253,7 +127,7 @@ TEST_P(Backup, NeedsBestEffortWithoutAQuorum) {
   EXPECT_EQ(error_text(source.backup()), "");
   source.node("b").crash();
   EXPECT_THAT(error_text(source.backup()), HasSubstr("use --best-effort"));
-  const auto file = source.backup(/*best_effort=*/true);
+  const auto file = source.backup({.best_effort = true});
   ASSERT_EQ(error_text(file), "");
   EXPECT_FALSE(source.warnings.empty());
   backup_cluster target{options()};
@@ -283,7 +157,10 @@ TEST_P(Backup, IsRefusedByAClusterThatIsNotEmptyOrHasOtherPartitions) {
   EXPECT_EQ(occupied.add("a", occupied.long_name(1), 0), 0);
 
   backup_cluster other{options(3)};
-  EXPECT_THAT(other.restore(file), HasSubstr("create the cluster with `partitions = 2`"));
+  EXPECT_THAT(other.restore(file),
+              HasSubstr("set to one of 2, 4, 6, 8, ... 4096; nothing was changed"));
+  backup_cluster fewer{options(1)};
+  EXPECT_THAT(fewer.restore(file), HasSubstr("set to one of 2, 4,"));
   backup_cluster incomplete{options()};
   incomplete.node("c").crash();
   EXPECT_THAT(incomplete.restore(file), HasSubstr("a restore needs all nodes"));
@@ -292,7 +169,7 @@ TEST_P(Backup, IsRefusedByAClusterThatIsNotEmptyOrHasOtherPartitions) {
 TEST_P(Backup, ARestoreCanBeRepeatedAfterAnInterruptionAtAnyStep) {
   const auto file = backup_of_counters(30);
   for (const auto last : {step::BEGIN, step::WRITE, step::SEAL}) {
-    backup_cluster target{options()};
+    backup_cluster target{options(last == step::BEGIN ? 2 : 4)};
     bool is_interrupted = false;
     target.before_call = [&](auto&, step action) {
       return !std::exchange(is_interrupted, is_interrupted || action == last);
@@ -309,6 +186,70 @@ TEST_P(Backup, ARestoreCanBeRepeatedAfterAnInterruptionAtAnyStep) {
     target.expect_filled(30);
     EXPECT_THAT(target.restore(file), HasSubstr("the cluster is not empty"));
   }
+}
+
+TEST_P(Backup, CanBeRestoredIntoMorePartitionsTwice) {
+  backup_cluster middle{options(2)};
+  ASSERT_EQ(middle.restore(backup_of_counters(30, 1)), "");
+  backup_cluster target{options(6)};
+  ASSERT_EQ(target.restore(*middle.backup()), "");
+  target.expect_filled(30);
+  EXPECT_EQ((*us::backup::verify_backup(source_of(*target.backup()), {})).size.records, 30u);
+}
+
+TEST_P(Backup, WithFreezeHoldsEveryWriteThatIsEverAcknowledged) {
+  backup_cluster source{options()};
+  std::vector<us::call_result<counter::Total>> writes;
+  source.run_every(2ms, [&] {
+    const auto name = std::to_string(writes.size());
+    writes.push_back(source.start_add(source.nodes()[writes.size() % 3], name));
+    return writes.size() < 100;
+  });
+  source.advance(30ms);
+  const auto file = source.backup({.freezes = true});
+  ASSERT_EQ(error_text(file), "");
+  source.advance(10s);
+  backup_cluster target{options(4)};
+  ASSERT_EQ(target.restore(*file), "");
+  EXPECT_TRUE(writes.front().done());
+  EXPECT_THAT(writes.back().error_message(), HasSubstr("has frozen the cluster"));
+  for (std::size_t i = 0; i < writes.size(); ++i)
+    ASSERT_EQ(target.add("a", std::to_string(i), 0), writes[i].done() ? 1 : 0) << i;
+}
+
+TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
+  backup_cluster source{options()};
+  int attempts = 0;
+  source.probe(us::ref<mailer>{}).on<Mail>([&](auto mail) {
+    ++attempts;
+    mail.fail("no connection");
+  });
+  ASSERT_TRUE(source.call_source<Mail>("x", [](auto) {}).done());
+  ASSERT_TRUE(source.arm("x", 2000).done());
+  source.advance(1s);
+  source.before_call = [](auto&, step action) { return action != step::READ; };
+  EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("the cluster stays frozen"));
+  source.before_call = [](auto&, step) { return true; };
+  const auto file = source.backup({.freezes = true});
+  ASSERT_EQ(error_text(file), "");
+  EXPECT_GT(std::exchange(attempts, 0), 0);
+
+  for (const auto& node : source.nodes()) source.node(node).kill();
+  for (const auto& node : source.nodes()) source.node(node).start();
+  source.advance(10s);
+  EXPECT_EQ(attempts, 0);
+  EXPECT_THAT(source.restore(*file), HasSubstr("the cluster is not empty"));
+  const auto records = [](const us::result<std::string>& bytes) {
+    return (*us::backup::verify_backup(source_of(*bytes), {})).size.records;
+  };
+  EXPECT_EQ(records(source.backup({.freezes = true})), records(file)) << "the timer has fired";
+
+  ASSERT_EQ(source.unfreeze(), "");
+  source.advance(5s);
+  EXPECT_GT(attempts, 0);
+  EXPECT_EQ(source.state<courier::source>("x").getRings(), 1u);
+  source.node("c").crash();
+  EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("--freeze needs all nodes"));
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, Backup, testing::ValuesIn(backup_patterns),
@@ -532,7 +473,7 @@ TEST(BackupSweep, EachBackupThatSucceedsUnderFaultsIsAConsistentCut) {
     }
     is_running = false;
     ASSERT_EQ(error_text(file), "");
-    backup_cluster target{{.partitions = 2}};
+    backup_cluster target{{.partitions = options.seed % 2 == 0 ? 2u : 4u}};
     ASSERT_EQ(target.restore(*file), "");
     expect_each_message_handled_once(target);
   });

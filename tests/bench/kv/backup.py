@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 """Measures backup and restore of 1 GiB with three kv nodes: time, extra memory, and write rate.
 
+Restores the backup into the same number of partitions and into FACTOR times as many, and compares the CPU time
+of the command and the nodes together. --restore-only skips the backups under load.
+
 usage: backup.py BIN_DIRECTORY [--replication PATTERN] [--value-bytes N] [--mib N] [--state ENGINE]
+                 [--partitions N] [--factor FACTOR] [--restore-only]
 """
 import argparse
 import os
@@ -25,17 +29,18 @@ def resident_mib(pid):
 
 
 class BackedUpCluster(Cluster):
-    def __init__(self, options):
+    def __init__(self, options, partitions):
         super().__init__(f"{options.bin}/kv", f'profile = "lan"\n[service.kv]\nreplication = "{options.replication}"\n'
-                         f'acknowledge = "quorum"\nstate = "{options.state}"', redis=True)
+                         f'acknowledge = "quorum"\nstate = "{options.state}"\npartitions = {partitions}', redis=True)
         self.redis = str(self.redis_ports["a"])
 
     def resident(self):
         return [resident_mib(process.pid) for process in self.processes.values()]
 
     def command(self, *words):
-        """Returns the seconds, the command's peak memory, and each node's peak memory, in MiB."""
+        """Returns the seconds, the command's and each node's peak memory in MiB, and the CPU seconds of all."""
         started = time.monotonic()
+        cpu_before = sum(map(self.cpu_seconds, self.processes))
         process = subprocess.Popen([self.program, *words, "--config", self.config], stderr=subprocess.PIPE)
         peaks = [0] * len(self.processes)
         while True:
@@ -46,7 +51,8 @@ class BackedUpCluster(Cluster):
             time.sleep(0.02)
         if status:
             raise SystemExit(process.stderr.read().decode())
-        return time.monotonic() - started, usage.ru_maxrss / 1024, peaks
+        cpu = sum(map(self.cpu_seconds, self.processes)) - cpu_before + usage.ru_utime + usage.ru_stime
+        return time.monotonic() - started, usage.ru_maxrss / 1024, peaks, cpu
 
     def fill(self, keys, value):
         with socket.create_connection(("127.0.0.1", int(self.redis))) as connection:
@@ -83,6 +89,34 @@ class Load:
         return statistics.mean(self.samples or [0]), result
 
 
+def measure_backups_under_load(cluster, file, keys, value_bytes):
+    load = Load(cluster, keys, value_bytes)
+    try:
+        time.sleep(3)
+        for _ in range(3):
+            before, _ = load.mean_rate(lambda: time.sleep(6))
+            resident = cluster.resident()
+            during, (seconds, own, peaks, _) = load.mean_rate(lambda: cluster.command("backup", "--to", file))
+            print(f"backup: {seconds:.1f} s, command {own:.0f} MiB, nodes +"
+                  f"{max(peak - base for peak, base in zip(peaks, resident)):.0f} MiB, "
+                  f"writes {during:.0f}/s of {before:.0f}/s = {during / before:.2f}", flush=True)
+    finally:
+        load.process.kill()
+        load.process.wait()
+
+
+def measure_restore(options, partitions, file, keys, source_mib):
+    """Returns the CPU seconds."""
+    with BackedUpCluster(options, partitions) as cluster:
+        cluster.start("abc")
+        cluster.wait_until_ready()
+        seconds, own, peaks, cpu = cluster.command("restore", "--from", file)
+        assert cluster.ask("DBSIZE") == str(keys)
+        print(f"restore into {partitions} partitions: {seconds:.1f} s, {cpu:.1f} s of CPU time, command {own:.0f} MiB, nodes at most "
+              f"{max(peaks):.0f} MiB, which is {max(peaks) - source_mib:+.0f} MiB compared with a node of the source", flush=True)
+        return cpu
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bin")
@@ -90,34 +124,24 @@ def main():
     parser.add_argument("--state", default="memory")
     parser.add_argument("--value-bytes", type=int, default=1024)
     parser.add_argument("--mib", type=int, default=1024)
+    parser.add_argument("--partitions", type=int, default=1)
+    parser.add_argument("--factor", type=int, default=4)
+    parser.add_argument("--restore-only", action="store_true")
     options = parser.parse_args()
     keys = options.mib * 2**20 // options.value_bytes
     with tempfile.TemporaryDirectory() as target:
         file = f"{target}/kv.backup"
-        with BackedUpCluster(options) as cluster:
+        with BackedUpCluster(options, options.partitions) as cluster:
             cluster.start("abc")
             cluster.wait_until_ready()
             cluster.fill(keys, b"v" * options.value_bytes)
-            load = Load(cluster, keys, options.value_bytes)
-            try:
-                time.sleep(3)
-                for _ in range(3):
-                    before, _ = load.mean_rate(lambda: time.sleep(6))
-                    resident = cluster.resident()
-                    during, (seconds, own, peaks) = load.mean_rate(lambda: cluster.command("backup", "--to", file))
-                    print(f"backup: {seconds:.1f} s, command {own:.0f} MiB, nodes +"
-                          f"{max(peak - base for peak, base in zip(peaks, resident)):.0f} MiB, "
-                          f"writes {during:.0f}/s of {before:.0f}/s = {during / before:.2f}", flush=True)
-            finally:
-                load.process.kill()
-                load.process.wait()
-        with BackedUpCluster(options) as cluster:
-            cluster.start("abc")
-            cluster.wait_until_ready()
-            seconds, own, peaks = cluster.command("restore", "--from", file)
-            assert cluster.ask("DBSIZE") == str(keys)
-            print(f"restore: {seconds:.1f} s, command {own:.0f} MiB, nodes at most {max(peaks):.0f} MiB, "
-                  f"which is {max(peaks) - min(resident):+.0f} MiB compared with a node of the source")
+            if not options.restore_only:
+                measure_backups_under_load(cluster, file, keys, options.value_bytes)
+            source_mib = min(cluster.resident())
+            seconds, *_ = cluster.command("backup", "--freeze", "--to", file)
+            print(f"backup --freeze: {seconds:.1f} s", flush=True)
+        same, more = (measure_restore(options, options.partitions * factor, file, keys, source_mib) for factor in (1, options.factor))
+        print(f"CPU time of a restore into {options.factor} times the partitions, relative to the same count: {more / same:.2f}")
 
 
 main()

@@ -2,7 +2,7 @@
 """Tests flows and tables with three real nodes.
 
 - Kills nodes during 200 orders, upgrades the program by one inserted step while orders wait, and checks money and stock.
-- Carries a table, a fan-out and an open request through a backup, and a restore into RocksDB.
+- Carries a table, a fan-out and an open request through a backup, and a restore into RocksDB and more partitions.
 - Asks a running effect to stop.
 - Keeps the working directory and the signals of a node and of its effects apart.
 
@@ -109,15 +109,16 @@ def test_orders(old_program, new_program):
 
 def test_restore(program):
     os.environ["UNDERSTUDY_TEST_SERVICE"] = "flows"
-    settings = 'profile = "lan"\n[service.flows]\nreplication = "leader-follower"\npartitions = 2\n'
-    with Cluster(program, settings) as old, Cluster(program, settings + 'state = "rocksdb"') as new:
+    settings = 'profile = "lan"\n[service.flows]\nreplication = "leader-follower"\n'
+    with Cluster(program, settings + "partitions = 2") as old, Cluster(program, settings + 'partitions = 8\nstate = "rocksdb"') as new:
         old.start("abc")
         call(old, "flows/shelf/s/Fill", {"from": 0, "count": 1200})
         status, accepted = call(old, "flows/desk/d/Ask", {}, wait_s=0)
         check(status, 202, "the status of an open request")
         call(old, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut"}]})
         old.wait_until_ready()
-        old.run("backup", "--config", "cluster.toml", "--to", "backup", check=True)
+        cursor = call(old, "flows/shelf/s/Page", {"limit": 2})[1]["cursor"]
+        old.run("backup", "--config", "cluster.toml", "--freeze", "--to", "backup", check=True)
         old.kill_all()
 
         new.start("abc")
@@ -125,6 +126,7 @@ def test_restore(program):
         new.run("restore", "--config", "cluster.toml", "--from", old.directory / "backup", check=True)
         for node in "abc":
             restart(new, node)
+        check(call(new, "flows/shelf/s/Page", {"cursor": cursor, "limit": 1})[1]["items"][0]["value"], 10, "the row after an old cursor")
         reads = [{"kind": "erase", "key": "r1"}, {"kind": "after", "key": "r0", "value": 2}, {"kind": "before", "value": 1}]
         wait_for("the fan-out", lambda: call(new, "flows/follower/r999")[0] == 200)
         check(call(new, "flows/shelf/s/Change", {"operations": reads}, "reads")[1],

@@ -72,6 +72,26 @@ TEST_F(BackupCommands, MoveTheDataToOtherNodesAndPatterns) {
   EXPECT_EQ(client.run({"EXISTS", "brief"}).text, "0") << "an expired key does not return";
 }
 
+TEST_F(BackupCommands, FreezeTheClusterAndMultiplyItsPartitions) {
+  redis_client client{source_.redis_port("b"), 30'000};
+  ASSERT_EQ(client.run({"MSET", "{tag}a", "1", "{tag}b", "2"}).text, "OK");
+  ASSERT_EQ(client.run({"DEL", "key0"}).text + client.run({"DEL", "key1"}).text, "11");
+  ASSERT_EQ(source_.command("a", "backup --freeze --to " + file_).code, 0);
+  EXPECT_TRUE(eventually([&] {
+    return source_.command("a", "status").output.find("a backup has frozen it") !=
+           std::string::npos;
+  }));
+  EXPECT_THAT(source_.http_get("b", "/readyz"), HasSubstr("has frozen the cluster"));
+
+  process_cluster target{{"x"}, "", "partitions = 12\n", "lan"};
+  expect_restored(target);
+  redis_client moved{target.redis_port("x"), 30'000};
+  EXPECT_EQ(moved.run({"EXISTS", "{tag}a", "{tag}b"}).text, "2");
+
+  ASSERT_EQ(source_.command("a", "backup --unfreeze").code, 0);
+  EXPECT_EQ(client.run({"INCR", "counter"}).text, "42");
+}
+
 TEST(BackupAtTheMemoryLimit, AnUnfinishedRestoreIsVisibleAndCanBeRepeated) {
   process_cluster source{{"a"}, "", "", "lan"};
   ASSERT_NO_FATAL_FAILURE(start_and_wait(source));

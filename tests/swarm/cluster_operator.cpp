@@ -8,7 +8,6 @@
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "tests/swarm/workload.hpp"
 
 #include "messages/leader_follower.capnp.h"
 
@@ -334,15 +333,27 @@ backup::transport cluster_operator::backup_transport() {
 
 void cluster_operator::back_up() {
   stored_backup taken{cluster_.world().now(), {}};
-  const auto report = backup::take_backup(backup_transport(), {.backup_id = random_.next()},
-                                          [&](std::string_view bytes) -> status {
-                                            taken.bytes += bytes;
-                                            return done{};
-                                          });
+  const auto report = backup::take_backup(
+      backup_transport(), {.backup_id = random_.next(), .freezes = record_ != nullptr},
+      [&](std::string_view bytes) -> status {
+        taken.bytes += bytes;
+        return done{};
+      });
   cluster_.note("operator: backup: " + (report ? "done" : report.error().text));
+  if (record_ != nullptr) {
+    taken.history = {record_->jobs, cluster_.outside};
+    has_frozen_ = true;
+    unfreeze();
+  }
   if (!report) return;
   taken.has_second_version = (*report).content.partitions.contains("counter");
   backup_ = std::move(taken);
+}
+
+std::string cluster_operator::unfreeze() {
+  const auto outcome = backup::unfreeze_cluster(backup_transport(), random_.next());
+  cluster_.note("operator: unfreeze: " + (outcome ? "done" : outcome.error().text));
+  return outcome ? "" : outcome.error().text;
 }
 
 std::string cluster_operator::restore(const stored_backup& from) {
@@ -423,6 +434,8 @@ std::string cluster_operator::finish() {
   cluster_.console().use_services_of(*file.parse());
   auto remaining = continue_recovery();
   if (remaining.empty()) follow_advice();
+  if (has_frozen_ && cluster_.console().status().find("has frozen it") != std::string::npos)
+    remaining += unfreeze();
   remaining += continue_joins() + fail_blocked_flows();
   const auto view = cluster_.view();
   if (view->are_moves_paused)

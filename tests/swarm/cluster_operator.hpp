@@ -3,14 +3,21 @@
 /// command, or not answer. Each function advances the time while it waits.
 
 #include "actors/backup/agent_client.hpp"
-#include "tests/swarm/deployment.hpp"
+#include "tests/swarm/workload.hpp"
 
 namespace understudy::swarm {
+
+/// What the clients and the outside world had seen when a frozen cluster was backed up.
+struct frozen_history {
+  std::map<std::uint64_t, recorded_job> jobs;
+  outside_world outside;
+};
 
 struct stored_backup {
   duration started_at;
   std::string bytes;
   bool has_second_version = false;
+  std::optional<frozen_history> history = {};
 };
 
 class cluster_operator {
@@ -19,6 +26,8 @@ class cluster_operator {
 
   explicit cluster_operator(deployment& cluster) : cluster_(cluster) {}
 
+  /// Makes each further backup freeze the cluster for a moment, and copy the jobs of `record`.
+  void freeze_for_backups(const client_record& record) { record_ = &record; }
   void run(const planned_command& command);
   /// Repeats the procedures that faults have interrupted, and undoes pauses and drains. Returns
   /// what remains to be done, or an empty string.
@@ -58,6 +67,7 @@ class cluster_operator {
   void restart(const std::string& name);
   void await_readiness(const std::string& name);
   std::string continue_joins();
+  std::string unfreeze();
   std::string fail_blocked_flows();
   std::string continue_recovery();
   void follow_advice();
@@ -73,6 +83,8 @@ class cluster_operator {
   /// Whether each user must exist. Omits a user whose last change has no certain outcome.
   std::map<std::string, bool> users_;
   std::optional<stored_backup> backup_;
+  const client_record* record_ = nullptr;  ///< Set if backups freeze.
+  bool has_frozen_ = false;
 };
 
 }  // namespace understudy::swarm

@@ -62,6 +62,19 @@ void draw_commands(scenario& plan, choices& draw) {
   std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
 }
 
+/// Adds a backup while work is waiting, because few of the drawn commands are backups.
+void draw_multiplication(scenario& plan, const cluster_config& config, choices& draw) {
+  constexpr std::uint32_t multiplied_partitions_max = 24;
+  auto random = draw.stream("multiplication");
+  plan.commands.push_back({random.between(plan.length / 10, plan.length), "backup", random.next()});
+  std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
+  for (const auto& each : config.services)
+    if (const auto factor = draw.pick(each.name + ".factor", 1u, {2, 2, 3, 4}, 0.8);
+        each.replication != replication_pattern::none &&
+        each.partitions * factor <= multiplied_partitions_max)
+      plan.restore_factors[each.name] = factor;
+}
+
 }  // namespace
 
 scenario draw_scenario(choices& draw) {
@@ -96,6 +109,8 @@ scenario draw_scenario(choices& draw) {
   plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
   if (draw.on("faults", 0.8)) draw_faults(plan, draw);
   if (draw.on("commands", 0.65)) draw_commands(plan, draw);
+  if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
+  plan.backups_freeze = draw.on("freeze", 0.6);
   return plan;
 }
 
@@ -123,6 +138,9 @@ std::string to_string(const scenario& plan) {
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   for (const auto& each : plan.commands)
     text += fmt::format("at {:.3f} s: operator {}\n", each.at / 1.0s, each.name);
+  if (std::ranges::count(plan.commands, "backup", &planned_command::name) > 0)
+    text += fmt::format("backups {}, and are restored with the factors {}\n",
+                        plan.backups_freeze ? "freeze" : "do not freeze", plan.restore_factors);
   return text;
 }
 

@@ -53,6 +53,10 @@ struct scenario {
 
   std::vector<fault> faults;
   std::vector<planned_command> commands;
+  /// True if each backup freezes the cluster for a moment, and so holds one state of all services.
+  bool backups_freeze = false;
+  /// By service: how many times as many partitions the cluster has into which a backup is restored.
+  std::map<std::string, std::uint32_t> restore_factors;
 
   bool has_habit(std::string_view name) const { return std::ranges::count(habits, name) > 0; }
 };

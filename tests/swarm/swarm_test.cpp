@@ -3,6 +3,7 @@
 //   UNDERSTUDY_SEED           runs only this seed, or starts there if a time or a count is given
 //   UNDERSTUDY_SEEDS          the number of seeds
 //   UNDERSTUDY_ONLY           the switches that may be on, with commas between them
+//   UNDERSTUDY_WITH           skips the seeds in which this switch is off
 //   UNDERSTUDY_SHRINK_RUNS    the most runs for shrinking a plan
 //   UNDERSTUDY_FINDINGS       the number of findings after which the sweep stops
 //   UNDERSTUDY_DEBUG_LOGS     adds the nodes' debug records to the timeline
@@ -119,11 +120,17 @@ TEST(Swarm, FindsNothing) {
     return static_cast<std::uint64_t>((std::chrono::steady_clock::now() - started_at) / 1s);
   };
   coverage_counts reached;
-  std::uint64_t runs = 0, findings = 0;
+  const auto* wanted = std::getenv("UNDERSTUDY_WITH");
+  std::uint64_t runs = 0, skipped = 0, findings = 0;
   for (; runs < count && findings < findings_max && elapsed() < seconds.value_or(UINT64_MAX);
        ++runs) {
     choices draw{first + runs, switches_from_environment()};
-    auto result = run_isolated(draw_scenario(draw));
+    const auto plan = draw_scenario(draw);
+    if (wanted != nullptr && std::ranges::count(draw.switched_on(), wanted) == 0) {
+      ++skipped;
+      continue;
+    }
+    auto result = run_isolated(plan);
     reached += result.coverage;
     if (result.finding.empty()) continue;
     ++findings;
@@ -134,7 +141,7 @@ TEST(Swarm, FindsNothing) {
   fmt::print(
       "{} seeds from {} on, {} s of CPU time, {} findings\ncoverage marks that no run has reached: "
       "{}\n",
-      runs, first, used.ru_utime.tv_sec + used.ru_stime.tv_sec, findings,
+      runs - skipped, first, used.ru_utime.tv_sec + used.ru_stime.tv_sec, findings,
       fmt::join(unreached_marks(reached), " "));
 }
 

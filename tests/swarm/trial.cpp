@@ -78,7 +78,9 @@ void require_progress(deployment& cluster, cluster_operator& admin, const std::s
 class trial {
  public:
   explicit trial(const scenario& plan)
-      : plan_(plan), cluster_(plan), clients_(cluster_, plan, record_), admin_(cluster_) {}
+      : plan_(plan), cluster_(plan), clients_(cluster_, plan, record_), admin_(cluster_) {
+    if (plan.backups_freeze) admin_.freeze_for_backups(record_);
+  }
 
   void run() {
     if (!plan_.starts_early) run_calm();
@@ -313,7 +315,11 @@ class trial {
   void check_restore(const stored_backup& backup) {
     auto target = plan_;
     if (backup.has_second_version) set_version(target.file, true);
+    for (const auto& [name, factor] : plan_.restore_factors)
+      target.file.shared["service." + name]["partitions"] =
+          std::to_string(factor * cluster_.config().find_service(name)->partitions);
     cluster_operator admin{restored_.emplace(target)};
+    if (backup.history) continue_history(backup.history->outside);
     skip_past_clock_jumps(*restored_);
     // The backup contains the gaps between the messages that the origin has lost.
     restored_->damage.has_lost_commits =
@@ -324,6 +330,32 @@ class trial {
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());
     require("restore", audit_tallies(record_, cluster_, *restored_, backup.started_at));
+    if (backup.history) require("restore", audit_frozen_jobs(backup.history->jobs));
+  }
+
+  /// Lets the restored cluster meet the outside world that the frozen cluster has left.
+  void continue_history(const outside_world& before) {
+    auto& outside = restored_->outside;
+    outside.effect_ids = before.effect_ids;
+    outside.actions = before.actions;
+    outside.has_run_second_version |= before.has_run_second_version;
+  }
+
+  /// Checks that the two clusters together have run each message, timer, effect and flow as often
+  /// as one cluster would.
+  std::string audit_frozen_jobs(const std::map<std::uint64_t, recorded_job>& at_freeze) {
+    client_record seen;
+    for (auto [id, job] : at_freeze) {
+      if (job.kind == "stateless" || job.kind == "singleton") continue;
+      // A job that still waited for its outcome counts as rejected, unless it has ended otherwise.
+      if (job.outcome == outcome_kind::rejected &&
+          record_.jobs.at(id).outcome != outcome_kind::rejected)
+        job.outcome = outcome_kind::unknown;
+      seen.jobs.emplace(id, std::move(job));
+    }
+    restored_->damage.has_lost_disk |= cluster_.damage.has_lost_disk;
+    restored_->damage.abandoned_hand_overs = cluster_.damage.abandoned_hand_overs;
+    return audit_jobs(seen, *restored_);
   }
 
   const scenario& plan_;

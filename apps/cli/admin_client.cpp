@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <thread>
 #include <utility>
 
@@ -24,6 +25,25 @@ namespace {
 bool is_not_serving(const http_response& response) {
   return response.status == 503 &&
          response.body.find("\"reason\":\"stopping\"") != std::string::npos;
+}
+
+/// Returns true if the node did not execute the request, because it has too much work now.
+bool is_overloaded(const http_response& response) {
+  return response.status == 503 &&
+         response.body.find("\"reason\":\"overloaded\"") != std::string::npos;
+}
+
+/// Repeats `call` with exponential backoff while the node is overloaded, for at most `limit`.
+template <class Call>
+result<http_response> call_until_admitted(const Call& call, std::chrono::milliseconds limit) {
+  const auto deadline = std::chrono::steady_clock::now() + limit;
+  for (std::chrono::milliseconds pause{20};; pause *= 2) {
+    auto response = call();
+    if (!response || !is_overloaded(*response) ||
+        std::chrono::steady_clock::now() + pause >= deadline)
+      return response;
+    std::this_thread::sleep_for(pause);
+  }
 }
 
 }  // namespace
@@ -48,7 +68,7 @@ result<http_response> call_node(const cluster_config& config, const node_config&
     return http_call(address, request, timeout, screened(*credentials),
                      node.name.empty() ? "" : node_certificate_name(config, node));
   };
-  auto response = call();
+  auto response = call_until_admitted(call, std::min(timeout, config.timing.request_timeout));
   // A new cluster needs a moment after its start to commit its users.
   static const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{4};
   while (response && response->status == 503 &&

@@ -22,7 +22,8 @@ std::vector<const node_config*> admin_nodes(const cluster_config& config,
 
 /// Sends `request` to the admin address of `node`. The error errc::unreachable means that the node
 /// definitely did not receive the request. After any other error, the node may have received the
-/// request. A `node` without a name stands for any node at that address.
+/// request. A `node` without a name stands for any node at that address. A request that
+/// the node rejects as overloaded is repeated for up to the cluster's request timeout.
 result<http_response> call_node(const cluster_config& config, const node_config& node,
                                 http_request request, std::chrono::milliseconds timeout);
 

@@ -1,6 +1,7 @@
 #include "actors/status/cluster_health.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
+#include "runtime/config/failure_domains.hpp"
 
 #include <algorithm>
 #include <array>
@@ -578,6 +579,12 @@ cluster_health assess_cluster(const cluster_layout& layout,
   add_members_without_replicas(layout, health.nodes);
   health.metadata = assess_metadata(layout, health.nodes);
   health.moves = count_moves(*layout.view);
+  auto storing = layout.view->nodes;
+  std::erase_if(storing, [](const peer& each) {
+    return each.is_witness || each.membership != node_membership::active;
+  });
+  if (const auto count = count_failure_domains(storing); count.hosts < count.nodes)
+    health.processes = count.nodes;
   return health;
 }
 

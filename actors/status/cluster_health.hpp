@@ -149,6 +149,8 @@ struct cluster_health {
   std::vector<service_health> services = {};
   metadata_health metadata = {};
   std::size_t moves = 0;  ///< The number of moves in progress.
+  /// The number of active nodes that may store records, if some of them share a host. Otherwise 0.
+  std::size_t processes = 0;
 };
 
 /// Adds up the background work of `service` in `out`, with each partition counted once. Returns

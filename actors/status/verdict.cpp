@@ -515,6 +515,29 @@ void add_unserved_partition(const cluster_health& health, std::vector<finding>& 
   }
 }
 
+/// Warns if processes outnumber the replicas that run handlers. Nodes on separate hosts get no
+/// warning, because they add fault tolerance. A further process on a host adds only a core.
+void add_idle_processes(const cluster_health& health, std::vector<finding>& found) {
+  using kind = service_layout::kind;
+  std::size_t partitions = 0;
+  std::size_t executors = 0;
+  for (const auto& [service, all] : health.services) {
+    if (service->type == kind::stateless) return;  // Every process runs its handlers.
+    if (service->has_holder()) continue;
+    partitions += all.size();
+    for (const auto& each : all)
+      executors += service->type == kind::leader_follower ? 1 : each.voters;
+  }
+  if (partitions == 0 || executors >= health.processes) return;
+  found.push_back(
+      {health_level::healthy,
+       fmt::format("the cluster has {} processes but {} partition{}, so at most {} of them can run "
+                   "handlers",
+                   health.processes, partitions, partitions == 1 ? "" : "s", executors),
+       "restore a backup into a cluster with more partitions, or remove processes with `nodes "
+       "remove` and lower --processes; http_threads uses more cores without more processes"});
+}
+
 finding healthy_finding(const cluster_health& health) {
   const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
   return {health_level::healthy,
@@ -566,6 +589,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
   add_notices(health, true, found);
   add_entity_findings(health, true, found);
+  add_idle_processes(health, found);
   withhold_recovery(health, found);
   found.resize(std::min(found.size(), findings_max));
   for (auto& each : found)

@@ -103,6 +103,29 @@ TEST_F(Verdict, IsHealthyWithAllReplicas) {
   EXPECT_EQ(verdict(), "healthy: all 3 nodes are up, and every service is available | ");
 }
 
+TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) {
+  const auto warnings = [this] {
+    std::string text;
+    for (const auto& each : findings_of(health()))
+      if (each.reason.starts_with("the cluster has")) text += name_of(each.level) + each.reason;
+    return text;
+  };
+  add_fourth_node();
+  report_healthy_raft();
+  EXPECT_EQ(warnings(), "");
+  view.nodes[3].host = "a";
+  EXPECT_EQ(warnings(),
+            "healthythe cluster has 4 processes but 1 partition, so at most 1 of them can run "
+            "handlers");
+  view.nodes[3].membership = node_membership::draining;
+  EXPECT_EQ(warnings(), "");
+  view.nodes[3].membership = node_membership::active;
+  kv().replication = replication_pattern::leaderless;
+  EXPECT_THAT(warnings(), HasSubstr("at most 3 of them"));
+  config.services.push_back({.name = "second"});
+  EXPECT_EQ(warnings(), "");
+}
+
 TEST_F(Verdict, IsUnavailableIfNoNodeResponds) {
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds"));
 }

@@ -18,6 +18,9 @@ struct ServiceList {         # The response to GET /api/v1/services.
     replication @2 :Text;
     requests @3 :List(Text);
     entities @4 :List(Entity);
+    # True if requests with the default levels may alternate between the nodes without a weaker
+    # guarantee than one node gives.
+    anyNode @5 :Bool $Json.name("any_node");
   }
 
   struct Entity {

@@ -213,6 +213,14 @@ void write_service_requests(message::ServiceList::Service::Builder out, const se
     if (is_entity(each)) write_entity_type(types[i++], each);
 }
 
+/// Returns true unless a node answers requests from its own replica, which may lack what a client
+/// has just written or read through another node. With `async`, a deposed leader does so.
+bool is_independent_of_node(const service_config& config) {
+  return config.replication == replication_pattern::none ||
+         (config.replication == replication_pattern::leader_follower &&
+          config.acknowledge != acknowledgement::async);
+}
+
 void write_admin_addresses(message::ServiceList::Builder out, const node_context& node) {
   auto nodes = node.nodes();
   std::erase_if(nodes, [](const peer& each) { return each.admin.empty(); });
@@ -444,6 +452,7 @@ std::string describe_services(const node_context& node, const std::vector<servic
       listed.setReplication(std::string{
           traits_of(config == configs.end() ? replication_pattern::none : config->replication)
               .name});
+      listed.setAnyNode(config == configs.end() || is_independent_of_node(*config));
       write_service_requests(listed, each);
     }
     write_admin_addresses(out, node);

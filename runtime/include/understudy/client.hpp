@@ -58,7 +58,8 @@ class client final : public caller {
   /// @throws std::invalid_argument if the file, the options or the credentials are invalid.
   explicit client(const std::string& config_file, client_options options = {});
   /// Creates a client for the nodes with the given admin addresses, such as "10.0.0.1:8101". With
-  /// TLS, the certificate of each node must contain the host of the node's address.
+  /// TLS, the certificate of each node must contain the host of the node's address. Calls are
+  /// spread over the nodes. Watches, and calls that must stay at one node, start at the first.
   /// @throws std::invalid_argument if an address, the options or the credentials are invalid.
   static client from_addresses(const std::vector<std::string>& addresses,
                                client_options options = {});

@@ -48,6 +48,7 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
           return std::move(last);
         if (last.kind == outcome_kind::accepted) {  // Waits again until the deadline of the call.
           call_.resumed = last.id;
+          stays_at_node_ = true;
           const auto pause = (on_accepted_ ? 0 : 20) * kj::MILLISECONDS;
           if (on_accepted_) std::exchange(on_accepted_, nullptr)();
           return pool.timer().afterDelay(pause).then(
@@ -73,7 +74,8 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
 }
 
 kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Duration timeout) {
-  at_.node = pool.current_node();
+  // The wait for a late reply stays at the node that has accepted the request.
+  if (!std::exchange(stays_at_node_, false)) at_.node = pool.home_node();
   resend_ = resend_rule::read;
   return pool.timer()
       .timeoutAfter(timeout, pool.route(at_, call_))
@@ -81,6 +83,7 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
                 std::variant<routed_call, attempt_result> routing) -> kj::Promise<attempt_result> {
         auto* routed = std::get_if<routed_call>(&routing);
         if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
+        if (routed->suits_any_node) pool.move_to_least_busy_node(at_);
         const auto now = kj::systemPreciseMonotonicClock().now();
         if (!is_in_doubt_) sent_at_ = now;
         // The leader rejects the retry if it may have forgotten the key of the earlier attempt.

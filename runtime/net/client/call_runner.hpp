@@ -38,6 +38,7 @@ class call_runner {
   resend_rule resend_ = resend_rule::read;
   std::function<void()> on_accepted_;  ///< Null once it has been called.
   bool is_in_doubt_ = false;
+  bool stays_at_node_ = false;  ///< True if the next attempt goes to the node of the last attempt.
   /// The start of the first attempt in doubt, or else of the latest attempt.
   kj::TimePoint sent_at_ = kj::origin<kj::TimePoint>();
   unsigned failures_ = 0;

@@ -5,7 +5,9 @@
 #include "runtime/net/client/client_thread.hpp"
 #include "runtime/net/tls/tls_credentials.hpp"
 
+#include <algorithm>
 #include <cstdio>
+#include <random>
 #include <stdexcept>
 
 namespace understudy {
@@ -85,6 +87,8 @@ outside::cluster_access access_from_file(const std::string& file, client_options
   for (const auto& node : config.nodes)
     nodes.push_back(
         {admin_endpoint(node), node_certificate_name(config, node), config.name + "/" + node.name});
+  // All programs read the same file, and would otherwise all have its first node as their home.
+  std::ranges::shuffle(nodes, std::random_device{});
   return make_access(config, std::move(nodes), std::move(options));
 }
 

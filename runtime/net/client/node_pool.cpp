@@ -13,14 +13,60 @@ namespace {
 /// much earlier, because a request that crosses the node's close would be in doubt.
 constexpr auto idle_time_max = 30 * kj::SECONDS;
 constexpr auto directory_lifetime = 5 * kj::SECONDS;
+/// The client notices a node that has come back as soon as a node that has joined.
+constexpr auto probe_interval = directory_lifetime;
+/// As many connections as the client has calls at a time (client_thread.hpp).
+constexpr std::size_t idle_connections_max = 64 + 256;
 
 }  // namespace
 
 node_pool::node_pool(const cluster_access& access, kj::AsyncIoProvider& io)
     : access_(access), io_(io) {
-  for (const auto& each : access.nodes)
-    nodes_.push_back(std::make_shared<const node_address>(each));
-  current_ = nodes_.front();
+  for (const auto& each : access.nodes) add_node(each);
+  home_ = nodes_.front();
+}
+
+void node_pool::add_node(const node_address& address) {
+  nodes_.push_back(std::make_shared<const node_address>(address));
+  if (std::ranges::any_of(access_.nodes,
+                          [&](const auto& seed) { return seed.admin.host == address.admin.host; }))
+    candidates_.try_emplace(nodes_.back());
+}
+
+void node_pool::move_to_least_busy_node(attempt& at) {
+  at.load = nullptr;
+  at.node = home_;
+  const candidate* best = nullptr;
+  for (std::size_t i = 0, first = turn_; i < nodes_.size(); ++i) {
+    const auto position = (first + i) % nodes_.size();
+    const auto found = candidates_.find(nodes_[position]);
+    if (found == candidates_.end()) continue;
+    auto& [node, state] = *found;
+    if (!state.is_ready && node != home_) {
+      if (timer().now() >= state.probe_due_at) probe(node, state);
+    } else if (best == nullptr || state.load.use_count() < best->load.use_count()) {
+      best = &state;
+      at.node = node;
+      turn_ = position + 1;
+    }
+  }
+  if (best != nullptr) at.load = best->load;
+}
+
+void node_pool::probe(const node_ref& node, candidate& state) {
+  const auto timeout = access_.attempt_timeout.count() * kj::MILLISECONDS;
+  state.probe_due_at = timer().now() + timeout + probe_interval;
+  auto at = kj::heap(attempt{node});
+  auto answered = kj::evalNow([&] { return send(*at, {"GET", "/readyz", ""}); });
+  state.probe = timer()
+                    .timeoutAfter(timeout, answered.attach(kj::mv(at)))
+                    .then([](const http_response& head) { return head.status == 200; },
+                          [](kj::Exception&&) { return false; })
+                    .then([this, &state](bool is_ready) {
+                      state.is_ready = is_ready;
+                      state.probe_due_at = timer().now() + probe_interval;
+                    })
+                    .eagerlyEvaluate(nullptr);
 }
 
 node_ref node_pool::node_after(const node_ref& node) const {
@@ -29,9 +75,13 @@ node_ref node_pool::node_after(const node_ref& node) const {
 }
 
 void node_pool::report_failure(const node_ref& node) {
-  if (node != current_) return;
-  idle_.clear();
-  current_ = node_after(node);
+  std::erase_if(idle_, [&](const auto& each) { return each->node == node; });
+  if (const auto found = candidates_.find(node); found != candidates_.end()) {
+    found->second.is_ready = false;
+    found->second.probe_due_at = timer().now() + probe_interval;
+    found->second.probe = nullptr;
+  }
+  if (node == home_) home_ = node_after(node);
 }
 
 void node_pool::learn_nodes(const std::vector<node_address>& listed) {
@@ -46,9 +96,11 @@ void node_pool::learn_nodes(const std::vector<node_address>& listed) {
   if (!uses_cluster_addresses_ || listed.empty()) return;
   const auto learned = nodes_.begin() + std::ssize(access_.nodes);
   nodes_.erase(std::remove_if(learned, nodes_.end(), std::not_fn(is_listed)), nodes_.end());
+  std::erase_if(candidates_,
+                [this](const auto& each) { return std::ranges::count(nodes_, each.first) == 0; });
   for (const auto& each : listed)
     if (std::ranges::none_of(nodes_, [&](const node_ref& known) { return is_same(*known, each); }))
-      nodes_.push_back(std::make_shared<const node_address>(each));
+      add_node(each);
 }
 
 kj::Duration node_pool::backoff(unsigned failures) {
@@ -80,9 +132,7 @@ kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
   auto owned = kj::heap(std::move(request));
   std::erase_if(idle_,
                 [&](const auto& each) { return timer().now() - each->idle_since > idle_time_max; });
-  while (at.node == current_ && !idle_.empty()) {
-    at.link = kj::mv(idle_.back());
-    idle_.pop_back();
+  while ((at.link = take_idle(at.node)).get() != nullptr) {
     try {
       auto sent = write_request(at, *owned);
       return sent.attach(kj::mv(owned));
@@ -91,27 +141,35 @@ kj::Promise<http_response> node_pool::send(attempt& at, http_request request) {
       if (at.is_sent) throw;
     }
   }
-  auto sent = connect(*at.node).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
+  auto sent = connect(at.node).then([this, &at, &unsent = *owned](kj::Own<connection> link) {
     at.link = kj::mv(link);
     return write_request(at, unsent);
   });
   return sent.attach(kj::mv(owned));
 }
 
-kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_address& node) {
-  auto connected = kj::evalNow([&] {
-                     return io_.getNetwork().parseAddress(node.admin.host.c_str(), node.admin.port);
-                   })
-                       .then([](kj::Own<kj::NetworkAddress> peer) {
-                         return peer->connect().attach(kj::mv(peer));
-                       })
-                       .then([this, &node](kj::Own<kj::AsyncIoStream> socket) {
-                         return access_.credentials.secure(kj::mv(socket), node.certificate_name);
-                       })
-                       .then([this](kj::Own<kj::AsyncIoStream> stream) {
-                         auto http = kj::newHttpClient(kj_header_table(), *stream);
-                         return kj::heap(connection{kj::mv(stream), kj::mv(http), timer().now()});
-                       });
+kj::Own<node_pool::connection> node_pool::take_idle(const node_ref& node) {
+  const auto found = std::ranges::find(
+      idle_.rbegin(), idle_.rend(), node, [](const auto& each) -> auto& { return each->node; });
+  if (found == idle_.rend()) return {};
+  auto link = kj::mv(*found);
+  idle_.erase(std::next(found).base());
+  return link;
+}
+
+kj::Promise<kj::Own<node_pool::connection>> node_pool::connect(const node_ref& node) {
+  auto connected =
+      kj::evalNow(
+          [&] { return io_.getNetwork().parseAddress(node->admin.host.c_str(), node->admin.port); })
+          .then(
+              [](kj::Own<kj::NetworkAddress> peer) { return peer->connect().attach(kj::mv(peer)); })
+          .then([this, node](kj::Own<kj::AsyncIoStream> socket) {
+            return access_.credentials.secure(kj::mv(socket), node->certificate_name);
+          })
+          .then([this, node](kj::Own<kj::AsyncIoStream> stream) {
+            auto http = kj::newHttpClient(kj_header_table(), *stream);
+            return kj::heap(connection{kj::mv(stream), kj::mv(http), timer().now(), node});
+          });
   return timer().timeoutAfter(access_.attempt_timeout.count() * kj::MILLISECONDS,
                               kj::mv(connected));
 }
@@ -144,7 +202,9 @@ kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head)
         response.body.assign(body.cStr(), body.size());
         at.body = nullptr;
         at.link->idle_since = timer().now();
-        if (at.node == current_) idle_.push_back(kj::mv(at.link));
+        at.load = nullptr;
+        if (idle_.size() >= idle_connections_max) idle_.erase(idle_.begin());
+        idle_.push_back(kj::mv(at.link));
         return std::move(response);
       });
 }

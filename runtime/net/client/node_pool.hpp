@@ -2,13 +2,19 @@
 /// The client's connections to the nodes, the choice of the node, and the cached service directory.
 /// Only the client's thread uses a pool.
 ///
-/// All calls go to the current node until an attempt fails there. The pool never resends a
-/// request by itself, not even on a keep-alive connection that the node has just closed, because
-/// the node may have executed the request (RFC 9110, 9.2.2).
+/// A node that answers from its own replica shows a client its own writes only if the client stays
+/// there. Such calls, and all watches, go to the *home node* until an attempt fails there. The
+/// other calls go to the node with the fewest running calls (least connections). Beside the home
+/// node, only a node that has answered GET /readyz takes part, so no call has to find out whether a
+/// dead machine is back.
+///
+/// The pool never resends a request by itself, not even on a keep-alive connection that the node
+/// has just closed, because the node may have executed the request (RFC 9110, 9.2.2).
 ///
 /// The configured nodes are seeds. The directory also lists the nodes of the cluster view, and is
 /// fetched again by the first call after 5 s. The pool uses the listed nodes only once a seed's
 /// address has appeared among them, because a client behind a load balancer cannot reach them.
+/// Calls are spread only over the hosts of the seeds, because another node may be far away.
 
 #include "runtime/net/client/cluster_access.hpp"
 #include "runtime/net/client/responses.hpp"
@@ -16,6 +22,7 @@
 
 #include <kj/compat/http.h>
 
+#include <map>
 #include <random>
 #include <variant>
 
@@ -27,6 +34,7 @@ class node_pool {
     kj::Own<kj::AsyncIoStream> stream;
     kj::Own<kj::HttpClient> http;
     kj::TimePoint idle_since;
+    node_ref node;
   };
 
   /// One request at one node. Must outlive the promises of the functions that take the attempt.
@@ -35,11 +43,13 @@ class node_pool {
     bool is_sent = false;  ///< True once the node may have received the request.
     kj::Own<connection> link = {};
     kj::Own<kj::AsyncInputStream> body = {};  ///< The body of the response. Reads from `link`.
+    std::shared_ptr<const void> load = {};    ///< Counts the attempt as running at `node`.
 
     /// Closes the connection, if there is one.
     void close() {
       body = nullptr;
       link = nullptr;
+      load = nullptr;
     }
   };
 
@@ -48,10 +58,13 @@ class node_pool {
   kj::Timer& timer() const { return io_.getTimer(); }
   /// Resolves after the event loop has polled the sockets and has updated the timer.
   kj::Promise<void> after_poll() const { return timer().afterDelay(0 * kj::SECONDS); }
-  const node_ref& current_node() const { return current_; }
+  const node_ref& home_node() const { return home_; }
+  /// Selects the node of `at` for a request that suits any node. Equally busy nodes take turns.
+  void move_to_least_busy_node(attempt& at);
   /// Returns the node that follows `node` in round-robin order.
   node_ref node_after(const node_ref& node) const;
-  /// Closes the idle connections and moves to the next node, if `node` is the current node.
+  /// Closes the idle connections to `node`, and avoids it until a probe succeeds. If `node` is the
+  /// home node, the next node takes its place.
   void report_failure(const node_ref& node);
   /// Returns the delay before the next attempt: exponential backoff with jitter, at most 500 ms.
   kj::Duration backoff(unsigned failures);
@@ -69,17 +82,33 @@ class node_pool {
   std::string describe(const node_ref& node, const kj::Exception& error) const;
 
  private:
+  /// A node over which the pool spreads calls.
+  struct candidate {
+    bool is_ready = false;  ///< True from a successful probe until a failure.
+    kj::TimePoint probe_due_at = kj::origin<kj::TimePoint>();
+    /// Each running attempt holds a copy, which use_count() thus counts.
+    std::shared_ptr<const void> load = std::make_shared<char>();
+    kj::Promise<void> probe = nullptr;
+  };
+
   void learn_nodes(const std::vector<node_address>& listed);
-  kj::Promise<kj::Own<connection>> connect(const node_address& node);
+  void add_node(const node_address& address);
+  /// Asks in the background whether `node` is ready.
+  void probe(const node_ref& node, candidate& state);
+  /// Returns the newest idle connection to `node`, or null.
+  kj::Own<connection> take_idle(const node_ref& node);
+  kj::Promise<kj::Own<connection>> connect(const node_ref& node);
   kj::Promise<http_response> write_request(attempt& at, http_request& request);
 
   const cluster_access& access_;
   kj::AsyncIoProvider& io_;
   std::minstd_rand random_{std::random_device{}()};
   std::vector<node_ref> nodes_;  ///< The seeds, followed by the other nodes of the cluster view.
-  node_ref current_;
+  node_ref home_;
+  std::map<node_ref, candidate> candidates_;  ///< The elements of `nodes_` on the seeds' hosts.
+  std::size_t turn_ = 0;  ///< The position in `nodes_` of the node that wins the next tie.
   bool uses_cluster_addresses_ = false;
-  std::vector<kj::Own<connection>> idle_;  ///< Connections to the current node, oldest first.
+  std::vector<kj::Own<connection>> idle_;  ///< Oldest first.
   service_directory directory_;
   kj::TimePoint directory_expires_at_ = kj::origin<kj::TimePoint>();
 };

@@ -26,8 +26,8 @@ std::set<std::string> strings_at(const nlohmann::json& object, const char* name)
 
 /// Adds the options of `call` to `request` and chooses the resend rule. `cannot_write` is true for
 /// the read of a state and for a const handler.
-result<routed_call> apply_options(http_request request, const encoded_call& call,
-                                  const std::string& replication, bool cannot_write) {
+result<routed_call> with_options(http_request request, const encoded_call& call,
+                                 const std::string& replication, bool cannot_write) {
   if (call.options.on_behalf_of)
     if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
       return named.error();
@@ -66,9 +66,9 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
   service_directory directory;
   for (const auto& described : array_at(root, "services")) {
     const auto name = string_of(member_of(described, "name"));
-    directory.services_[name] = {string_of(member_of(described, "replication")),
-                                 strings_at(described, "requests"),
-                                 string_of(member_of(described, "class"))};
+    directory.services_[name] = {
+        string_of(member_of(described, "replication")), strings_at(described, "requests"),
+        string_of(member_of(described, "class")), member_of(described, "any_node") == true};
     for (const auto& entity : array_at(described, "entities")) {
       directory.entities_[string_of(member_of(entity, "class"))] = {
           name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
@@ -95,6 +95,18 @@ result<routed_call> service_directory::route(const encoded_call& call) const {
   return receiver_class != nullptr ? route_to_entity(call) : route_to_service(key, call);
 }
 
+result<routed_call> service_directory::apply_options(http_request request, const encoded_call& call,
+                                                     const service_entry& service,
+                                                     bool cannot_write) {
+  auto routed = with_options(std::move(request), call, service.replication, cannot_write);
+  const auto reads = call.options.reads.mode;
+  if (routed)
+    routed->suits_any_node =
+        service.suits_any_node && call.options.acknowledge != acknowledgement::async &&
+        (reads == read_policy::kind::configured || reads == read_policy::kind::linearizable);
+  return routed;
+}
+
 result<routed_call> service_directory::route_to_service(const std::string& name,
                                                         const encoded_call& call) const {
   const auto found = services_.find(name);
@@ -103,7 +115,7 @@ result<routed_call> service_directory::route_to_service(const std::string& name,
   if (!found->second.requests.contains(call.request_name))
     return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
   return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.json},
-                       call, found->second.replication, false);
+                       call, found->second, false);
 }
 
 result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
@@ -131,14 +143,13 @@ result<routed_call> service_directory::route_to_entity(const encoded_call& call)
     auto fetch = make_entity_request(entity.service, entity.name, call.to.key, request);
     fetch.method = "GET";
     fetch.query.emplace("id", call.resumed);
-    return apply_options(std::move(fetch),
-                         {.to = {}, .options = {.on_behalf_of = call.options.on_behalf_of}},
-                         "leader-follower", true);
+    return with_options(std::move(fetch),
+                        {.to = {}, .options = {.on_behalf_of = call.options.on_behalf_of}},
+                        "leader-follower", true);
   }
   return apply_options(
       make_entity_request(entity.service, entity.name, call.to.key, request, call.json), call,
-      services_.at(entity.service).replication,
-      request.empty() || entity.read_only_requests.contains(request));
+      services_.at(entity.service), request.empty() || entity.read_only_requests.contains(request));
 }
 
 }  // namespace understudy::outside

@@ -22,6 +22,9 @@ enum class resend_rule {
 struct routed_call {
   http_request request;
   resend_rule resend;
+  /// True if the request has the same guarantees at every node, wherever the client's earlier
+  /// requests went.
+  bool suits_any_node = false;
 };
 
 /// A call_request whose body has been converted to JSON.
@@ -54,6 +57,7 @@ class service_directory {
     std::string replication;
     std::set<std::string> requests;
     std::string singleton_class;  ///< The mangled class name. Empty for a service.
+    bool suits_any_node;          ///< Applies to the requests with the default levels.
   };
   struct entity_entry {
     std::string service;
@@ -63,6 +67,8 @@ class service_directory {
     std::set<std::string> read_only_requests;
   };
 
+  static result<routed_call> apply_options(http_request request, const encoded_call& call,
+                                           const service_entry& service, bool cannot_write);
   result<routed_call> route_to_service(const std::string& name, const encoded_call& call) const;
   result<routed_call> route_to_entity(const encoded_call& call) const;
 

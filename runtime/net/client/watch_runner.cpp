@@ -14,7 +14,7 @@ constexpr auto cancellation_poll_interval = 250 * kj::MILLISECONDS;
 }  // namespace
 
 kj::Promise<void> watch_runner::run() {
-  at_.node = pool_.current_node();
+  at_.node = pool_.home_node();
   return reconnect_forever().exclusiveJoin(wait_for_cancellation());
 }
 

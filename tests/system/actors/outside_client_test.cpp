@@ -3,6 +3,7 @@
 #include <understudy/client.hpp>
 
 #include "runtime/net/client/responses.hpp"
+#include "runtime/net/http/http_client.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 #include "tests/system/actors/tally.hpp"
@@ -57,6 +58,12 @@ struct started_cluster : process_cluster {
     for (const auto& each : nodes())
       if (each != first) addresses.push_back("127.0.0.1:" + std::to_string(admin_port(each)));
     return client::from_addresses(addresses, patient);
+  }
+  /// Returns the number of successful requests `type` to a counter that have entered at `node`.
+  int calls_at(const std::string& node, const std::string& type) const {
+    auto page = http_call({"127.0.0.1", admin_port(node)}, {"GET", "/metrics", ""}, 60s);
+    const auto series = R"(outcome="done",service="kv",type="counter.)" + type + "\"} ";
+    return std::stoi(page->body.substr(page->body.find(series) + series.size()));
   }
 };
 
@@ -238,9 +245,57 @@ TEST_F(OutsideClient, LeavesAStoppedNodeWhoseLateRequestHasNoEffect) {
   auto outside = cluster.client_of(leader);
   ASSERT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), 1);
   cluster.signal(leader, SIGSTOP);
-  EXPECT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), 2);
+  // One of three concurrent calls goes to the stopped node.
+  std::vector<call_result<tally::Count>> calls;
+  for (int i = 0; i < 3; ++i) calls.push_back(outside.call<tally::Add>(visits, amount(1)));
+  std::set<std::int64_t> replies;
+  for (const auto& each : calls) replies.insert(value_of(each));
+  EXPECT_THAT(replies, testing::ElementsAre(2, 3, 4));
   cluster.signal(leader, SIGCONT);
-  EXPECT_EQ(value_of(cluster.client_of(leader).call<tally::Add>(visits, amount(1))), 3);
+  EXPECT_EQ(value_of(cluster.client_of(leader).call<tally::Add>(visits, amount(1))), 5);
+}
+
+TEST_F(OutsideClient, SpreadsItsCallsButKeepsLocalReadsAtOneNode) {
+  started_cluster cluster;
+  auto outside = cluster.client_of("b");
+  std::int64_t total = 0;
+  const auto add = [&] {
+    EXPECT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), ++total);
+  };
+  const auto counts = [&](const std::string& type) {
+    return std::vector{cluster.calls_at("a", type), cluster.calls_at("b", type),
+                       cluster.calls_at("c", type)};
+  };
+  ASSERT_TRUE(eventually([&] { return add(), std::ranges::min(counts("Add")) > 0; }));
+  const auto before = counts("Add");
+  for (int i = 0; i < 30; ++i) {
+    add();
+    EXPECT_TRUE(outside.read(visits, {.reads = {.mode = read_policy::kind::local}}).wait().done());
+  }
+  EXPECT_TRUE(eventually([&] {
+    return counts("Add") == std::vector{before[0] + 10, before[1] + 10, before[2] + 10} &&
+           counts("read") == std::vector{0, 30, 0};
+  })) << testing::PrintToString(std::vector{before, counts("Add"), counts("read")});
+}
+
+TEST_F(OutsideClient, StaysAtOneNodeWithSeveralWriters) {
+  const started_cluster cluster{{"a", "b", "c"}, "replication = \"leader-leader\"\n"};
+  auto outside = cluster.client_of("b");
+  for (int i = 1; i <= 30; ++i) EXPECT_EQ(value_of(outside.call<tally::Add>(visits, amount(1))), i);
+  EXPECT_TRUE(eventually([&] { return cluster.calls_at("b", "Add") == 30; }));
+}
+
+TEST_F(OutsideClient, SendsNoCallToANodeThatIsNotReady) {
+  std::vector<std::string> script(21, json_response(200, R"({"value":5})"));
+  script[0] = json_response(
+      200,
+      R"({"services":[{"name":"kv","requests":["Add"],"replication":"none","any_node":true}]})");
+  scripted_server home{script};
+  scripted_server unready{{json_response(503, "{}"), script[1]}};
+  auto outside = client::from_addresses({home.address, unready.address}, {.timeout = 60s});
+  for (int i = 0; i < 20; ++i)
+    EXPECT_EQ(value_of(outside.call<tally::Add, tally::Count>(service_ref{"kv"}, amount(1))), 5);
+  EXPECT_EQ(home.requests().size(), 21u);
 }
 
 TEST_F(OutsideClient, NeverResendsAWriteWithLeaderLeader) {

@@ -126,6 +126,7 @@ sanitize: build
 	@cmake -S . -B $(BUILD)-tsan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=thread
 	@cmake --build $(BUILD)-tsan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure -LE 'net|cluster|sim'
+	@ctest --test-dir $(BUILD)-tsan --output-on-failure -R '^http_threads$$'
 
 # Only the fuzzers are built with the sanitizers. The programs that write the seeds link the ordinary libraries.
 fuzz: deps
@@ -146,6 +147,7 @@ bench: build
 	@for program in $(BUILD)/bench/*; do echo "== $$program"; $$program || exit 1; done
 	@tests/bench/http/rate.sh $(BUILD)/bin
 	@tests/bench/entity/speed.py $(BUILD)
+	@tests/bench/entity/speed.py $(BUILD) --http-threads 4
 	@tests/bench/processes/speedup.py $(BUILD)
 
 format: deps

@@ -2,9 +2,9 @@
 /// The route table of a node's HTTP API. A test compares it with docs/reference/commands.md.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
-/// replies. Service requests and /healthz are handled on the HTTP server's socket thread, so that a
-/// busy worker delays neither. All other handlers run on the worker thread. Errors are JSON objects
-/// of the form {"error": "..."}.
+/// replies. Service requests and /healthz are handled on the HTTP server's socket threads, so that
+/// a busy worker delays neither. These handlers run in parallel. All other handlers run on the one
+/// worker thread. Errors are JSON objects of the form {"error": "..."}.
 
 #include <understudy/config.hpp>
 #include <understudy/options.hpp>
@@ -89,7 +89,7 @@ class admin_api {
   std::vector<reported_service> reported_;
   status_extension extension_;
   std::vector<route> routes_;
-  mutable call_batcher calls_;  ///< Accessed only on the socket thread.
+  mutable call_batcher calls_;
   mutable cluster_api cluster_;
 };
 

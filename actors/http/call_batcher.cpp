@@ -322,6 +322,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };
 
+call_batcher::open_batches& call_batcher::own_batches() {
+  const std::lock_guard lock{mutex_};
+  return batches_by_thread_[std::this_thread::get_id()];
+}
+
 void call_batcher::refuse(const std::string& service_name, const http_response& response,
                           const http_reply& reply) const {
   count_request(*node_, service_name, 0, request_result::rejected);
@@ -352,7 +357,7 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
                                      alone->submit();
                                    });
   }
-  auto& open = open_batches_[service_name];
+  auto& open = own_batches()[service_name];
   if (const auto joined = open.lock())
     return joined->add(target, json, options, access, reply, caller);
   const auto started = std::make_shared<batch>(node_, service_name);

@@ -1,7 +1,7 @@
 #pragma once
 /// Executes the service requests that arrive over HTTP, in batches.
 ///
-/// The HTTP server's socket thread converts each request from JSON and collects the requests of all
+/// Each socket thread of the HTTP server converts requests from JSON, and collects those of all its
 /// sockets that are ready. The batch goes to the service's gateway in one message. The outcomes
 /// return to the socket thread together, which converts the replies to JSON. Each direction
 /// therefore costs one thread wake-up per batch. Large requests and replies are converted on the
@@ -17,9 +17,12 @@
 #include "runtime/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 
+#include <atomic>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <thread>
 #include <variant>
 
 namespace understudy {
@@ -28,11 +31,12 @@ namespace understudy {
 /// outlive the HTTP server.
 using call_target = std::variant<const service::request_type*, entity_target>;
 
+/// Thread-safe. Each socket thread fills batches of its own.
 class call_batcher {
  public:
   explicit call_batcher(node_ptr node) : node_(std::move(node)) {}
 
-  /// Executes the request `json` and responds through `reply`. Call only on the socket thread.
+  /// Executes the request `json` and responds through `reply`. Call on its socket thread.
   /// The request is refused unless `access` covers the keys
   /// that the request declares. For a client that may not write, `options.read_only` must be set.
   void execute(const std::string& service_name, const call_target& target, std::string json,
@@ -44,12 +48,18 @@ class call_batcher {
  private:
   class batch;
 
-  node_ptr node_;
   /// The batches that still accept requests, by service. The job that submits a batch owns the
   /// batch.
-  std::map<std::string, std::weak_ptr<batch>> open_batches_;
+  using open_batches = std::map<std::string, std::weak_ptr<batch>>;
+
+  /// Returns the batches of the calling thread, which no other thread accesses.
+  open_batches& own_batches();
+
+  const node_ptr node_;
+  std::mutex mutex_;  ///< Guards the structure of `batches_by_thread_`, which only grows.
+  std::map<std::thread::id, open_batches> batches_by_thread_;
   /// The last request_flow::caller. The top bit separates HTTP calls from those of other frontends.
-  std::uint64_t last_caller_ = std::uint64_t{1} << 63;
+  std::atomic<std::uint64_t> last_caller_{std::uint64_t{1} << 63};
 };
 
 }  // namespace understudy

@@ -9,6 +9,7 @@
 #include "actors/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/live/process_metrics.hpp"
+#include "runtime/posix/thread_clocks.hpp"
 #include "runtime/service/receiver_info.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
@@ -120,6 +121,15 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
       controller_of(view) == local_node ? 1 : 0);
 }
 
+void add_thread_metrics(metrics& registry, const thread_clocks& threads) {
+  for (const auto& [name, time] : threads.read())
+    registry
+        .make_counter("understudy_thread_cpu_seconds_total",
+                      "User and system CPU time of the event loop and of each HTTP thread",
+                      {{"thread", name}})
+        .add(std::chrono::duration<double>(time).count());
+}
+
 http_response metrics_response(std::string text, const std::string& local_node,
                                const std::vector<reported_service>& services,
                                const node_snapshot& view) {
@@ -160,6 +170,7 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   update_resource_metrics(node);
   metrics process;
   add_process_metrics(process);
+  if (node.threads) add_thread_metrics(process, *node.threads);
   const auto respond = [text = node.metrics->text() + process.text(), name = node.name,
                         services](const node_snapshot& view) {
     return metrics_response(text, name, services, view);

@@ -216,7 +216,7 @@ std::string read_domain(const toml_reader& from, const char* key) {
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
   constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
-  std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight"};
+  std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight", "http_threads"};
   if (out.is_received || uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
@@ -226,6 +226,9 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     node.zone = read_domain(from, "zone");
     node.host = read_domain(from, "host");
     node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
+    node.http_threads = static_cast<unsigned>(from.integer_or("http_threads", 1, 64, 0));
+    if (node.http_threads != 0 && node.admin.port == 0)
+      from.fail("http_threads", "the node serves no HTTP; add the key admin, or remove this key");
     checks.add(from, node);
   }
 }

@@ -1,5 +1,6 @@
 #include "runtime/live/live_node.hpp"
 
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -14,6 +15,7 @@
 #include "runtime/posix/live_clock.hpp"
 #include "runtime/posix/live_disk.hpp"
 #include "runtime/posix/live_random.hpp"
+#include "runtime/posix/thread_clocks.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
@@ -218,6 +220,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
   context->loop = system.loop();
+  context->threads = std::make_shared<thread_clocks>();
+  call_on_loop(*context->loop, [all = context->threads] { all->add_this_thread("event_loop"); });
   context->memory = options.memory;
   context->on_stall = options.on_stall;
   context->records_crashes = options.records_crashes;

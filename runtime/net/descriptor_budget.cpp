@@ -17,6 +17,8 @@ namespace {
 
 /// Listeners, event loops, name resolution, and files that are open only briefly.
 constexpr std::size_t descriptors_per_node = 64;
+/// The event loop and the mailbox of each HTTP thread beyond the first, and its pending sockets.
+constexpr std::size_t descriptors_per_http_thread = 4 + http_pending_sockets_max;
 /// The link in each direction, a connection attempt, and a request for the peer's status.
 constexpr std::size_t descriptors_per_peer = 4;
 /// The nodes for which a process that may grow reserves descriptors, if the limit allows.
@@ -58,6 +60,7 @@ process_budget& the_process_budget() {
 
 result<descriptor_budget> plan_descriptors(std::size_t limit, const descriptor_demand& demand) {
   const auto reserved = descriptors_per_node + descriptors_per_peer * demand.cluster_nodes +
+                        descriptors_per_http_thread * (demand.http_threads - 1) +
                         descriptors_per_partition * demand.partitions +
                         rocks_files_min * demand.rocks_partitions;
   // A sixteenth of the limit stays free for the application: its effects, actors and probes.

@@ -11,6 +11,10 @@
 
 namespace understudy {
 
+/// For each HTTP thread, the sockets that may wait to be adopted or closed, beyond the connections
+/// of the budget.
+inline constexpr std::size_t http_pending_sockets_max = 8;
+
 /// What a process runs. The counts of partitions and frontends apply to each of its nodes.
 struct descriptor_demand {
   std::size_t process_nodes = 1;     ///< The nodes in this process.
@@ -20,6 +24,7 @@ struct descriptor_demand {
   std::size_t frontends = 1;         ///< The listeners for clients, apart from HTTP.
   bool uses_tls = false;             ///< True if the listeners use TLS.
   bool may_grow = false;             ///< True if further nodes can join while the process runs.
+  std::size_t http_threads = 1;      ///< The socket threads of the HTTP server.
 };
 
 /// The number of descriptors that each user in one node may hold.

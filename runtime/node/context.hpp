@@ -37,6 +37,7 @@ class node_settings;
 class request_scheduler;
 class redo_log;
 class telemetry;
+class thread_clocks;
 class transfer_budget;
 class user_directory;
 class user_table;
@@ -85,6 +86,8 @@ struct node_context {
   /// sockets, so a request needs no thread switch. Null in a simulation, where CAF's scheduler runs
   /// the actors.
   actor_loop* loop = nullptr;
+  /// The CPU clocks of the event loop and of the HTTP threads. Null in a simulation.
+  std::shared_ptr<thread_clocks> threads;
   /// The node's current TLS certificates. Null if the node does not use TLS, and in a simulation.
   std::shared_ptr<const certificate_store> certificates;
   /// The users that may log in, and the rights of anonymous clients. May be null in a test.

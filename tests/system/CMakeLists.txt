@@ -43,6 +43,8 @@ understudy_test_run(flow_repair LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/repair_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
+understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)
+understudy_test_run(http_threads LABEL cluster COST 20 COMMAND ${operator}/http_threads_test.py $<TARGET_FILE:orders>)
 understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.py $<TARGET_FILE:orders>)
 understudy_test_run(operator_procedures LABEL cluster COST 300 PROCESSORS 2 SOAK
                     COMMAND ${operator}/procedures_test.py $<TARGET_FILE:orders> 1000)

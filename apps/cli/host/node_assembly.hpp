@@ -31,6 +31,8 @@ class node_assembly {
   virtual caf::actor start(caf::actor_system& system, const node_ptr& node) = 0;
   /// Creates the handlers for the node's admin address.
   virtual std::shared_ptr<admin_api> make_api(const node_ptr& node) = 0;
+  /// Returns the number of threads that serve the admin address.
+  virtual unsigned http_threads() const { return 1; }
 };
 
 using assembly_factory = std::function<std::unique_ptr<node_assembly>(const node_config&)>;

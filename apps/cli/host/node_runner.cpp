@@ -15,6 +15,7 @@
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/shared_settings.hpp"
+#include "runtime/live/cores.hpp"
 #include "runtime/live/live_node.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -103,7 +104,23 @@ class app_assembly final : public node_assembly {
     return api;
   }
 
+  unsigned http_threads() const override { return http_threads_of(local_); }
+
  private:
+  /// Returns the number of nodes that share the cgroup of this process, apart from `--processes`.
+  std::size_t sharing_nodes() const {
+    // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.
+    const bool is_in_cluster_command = options_.ready_fd >= 0 && options_.process < 0;
+    return is_in_cluster_command || options_.node.empty() ? config_.nodes.size() : 1;
+  }
+
+  unsigned http_threads_of(const node_config& node) const {
+    if (node.http_threads != 0) return node.http_threads;
+    return node.admin.port == 0
+               ? 1
+               : default_http_threads(cores_, sharing_nodes() * options_.processes);
+  }
+
   /// Plans the process's file descriptors, and gives the node its memory limit.
   status apply_limits(live_node_options& options) const {
     const auto process_nodes = options_.node.empty() ? config_.nodes.size() : 1;
@@ -113,8 +130,11 @@ class app_assembly final : public node_assembly {
                              .frontends = 0,
                              .uses_tls = config_.uses_tls(),
                              .may_grow = !options_.node.empty()};
-    for (const auto& each : config_.nodes)
+    for (const auto& each : config_.nodes) {
       demand.frontends = std::max(demand.frontends, each.frontends.size());
+      if (options_.node.empty() || each.name == local_.name)
+        demand.http_threads = std::max<std::size_t>(demand.http_threads, http_threads_of(each));
+    }
     for (const auto& each : application_.services) {
       const auto* settings = config_.find_service(each.name());
       demand.partitions += settings != nullptr ? settings->partitions : 1;
@@ -127,10 +147,7 @@ class app_assembly final : public node_assembly {
     if (!budget) return budget.error();
     set_process_descriptor_budget(*budget);
 
-    // The command `cluster`, which passes `ready_fd`, starts all nodes in its own cgroup.
-    const bool is_in_cluster_command = options_.ready_fd >= 0 && options_.process < 0;
-    const auto sharing_nodes = is_in_cluster_command ? config_.nodes.size() : process_nodes;
-    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes) /
+    const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes()) /
                        options_.processes;
     if (auto fits = check_replicas_fit(limit); !fits) return fits;
     options.memory = std::make_shared<memory_limit>(
@@ -160,22 +177,26 @@ class app_assembly final : public node_assembly {
       count += own;
       key_bytes += own * partition_idempotency_limits(*settings).bytes;
     }
-    const auto needed = rules::memory_limit_min(count, key_bytes);
+    // A further thread keeps about 1 MiB for its stack and the pages of its allocator. Only half of
+    // a small limit is outside the headroom.
+    const std::uint64_t further_threads = http_threads() - 1;
+    const auto needed = rules::memory_limit_min(count, key_bytes) + further_threads * (2u << 20);
     if (count == 0 || local_.is_witness || limit >= needed) return done{};
     return failure{
         errc::invalid_config,
         fmt::format(
             "the {} partitions of node {} need {} of memory before any record, and the "
-            "node has {}; raise memory_max or the container's limit, use fewer partitions, or "
+            "node has {}; raise memory_max or the container's limit, use fewer partitions{}, or "
             "lower idempotency_memory ({} in total)",
             count, local_.name, mebibytes_text(needed), mebibytes_text(limit),
-            mebibytes_text(key_bytes))};
+            further_threads > 0 ? " or http_threads" : "", mebibytes_text(key_bytes))};
   }
 
   const app application_;
   const cluster_config& config_;
   const node_config& local_;
   const run_options& options_;
+  const double cores_ = available_cores();
   std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
 };
 
@@ -273,7 +294,7 @@ void node_runner::start(running_node& n) {
   auto api = n.assembly->make_api(n.live->node());
   n.admin->serve([api](http_request request,
                        const http_reply& reply) { api->handle(std::move(request), reply); },
-                 {}, n.live->node());
+                 {}, n.live->node(), n.assembly->http_threads());
 }
 
 int node_runner::run() {

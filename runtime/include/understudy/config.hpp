@@ -84,6 +84,9 @@ struct node_config {
   bool is_witness = false;
   /// The file to which the node appends its audit lines. Empty selects the standard output.
   std::string audit_file = {};
+  /// The number of threads that serve `admin`, 1 to 64. 0 derives the number from the cores that
+  /// the process may use.
+  unsigned http_threads = 0;
 };
 
 /// How clients reach a service after a node fails (the key `failover`).

@@ -12,15 +12,15 @@ namespace {
 /// cgroup v1 writes "no limit" as 2^63, rounded down to a page.
 constexpr std::uint64_t cgroup_unlimited = std::uint64_t{1} << 62;
 
-/// One mount of a cgroup hierarchy that may have the memory controller.
+/// One mount of a cgroup hierarchy that may have a certain controller.
 struct cgroup_mount {
   bool is_v2 = false;
   std::string group;  ///< The cgroup that the mount shows at `directory`.
   std::string directory;
 };
 
-bool lists_memory_controller(const std::string& comma_separated) {
-  return (',' + comma_separated + ',').find(",memory,") != std::string::npos;
+bool lists_controller(const std::string& comma_separated, const std::string& controller) {
+  return (',' + comma_separated + ',').find(',' + controller + ',') != std::string::npos;
 }
 
 /// Decodes the octal escapes of mountinfo, such as `\040` for a space.
@@ -39,7 +39,8 @@ std::string unescape_mount_path(const std::string& text) {
 }
 
 /// Parses lines of the form `ID PARENT DEVICE ROOT DIRECTORY OPTIONS... - TYPE SOURCE OPTIONS`.
-std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root) {
+std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root,
+                                             const std::string& controller) {
   std::vector<cgroup_mount> mounts;
   std::ifstream table{root + "/proc/self/mountinfo"};
   for (std::string line; std::getline(table, line);) {
@@ -48,7 +49,7 @@ std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root) {
     fields >> skipped >> skipped >> skipped >> group >> directory;
     while (fields >> skipped && skipped != "-") continue;
     fields >> type >> skipped >> options;
-    if (type == "cgroup2" || (type == "cgroup" && lists_memory_controller(options)))
+    if (type == "cgroup2" || (type == "cgroup" && lists_controller(options, controller)))
       mounts.push_back(
           {type == "cgroup2", unescape_mount_path(group), root + unescape_mount_path(directory)});
   }
@@ -57,17 +58,28 @@ std::vector<cgroup_mount> read_cgroup_mounts(const std::string& root) {
 
 /// Returns the path of the process's cgroup below the mount's directory. The path is empty if the
 /// mount shows the cgroup itself, or does not contain the cgroup.
-std::string own_cgroup_path(const std::string& root, const cgroup_mount& mount) {
+std::string own_cgroup_path(const std::string& root, const cgroup_mount& mount,
+                            const std::string& controller) {
   std::ifstream table{root + "/proc/self/cgroup"};
   for (std::string id, controllers, path; std::getline(table, id, ':') &&
                                           std::getline(table, controllers, ':') &&
                                           std::getline(table, path);) {
-    if (mount.is_v2 ? !controllers.empty() : !lists_memory_controller(controllers)) continue;
+    if (mount.is_v2 ? !controllers.empty() : !lists_controller(controllers, controller)) continue;
     const auto prefix = mount.group == "/" ? "" : mount.group;
     if (!path.starts_with(prefix + '/') || path.starts_with("/..")) return {};
     return path.substr(prefix.size());
   }
   return {};
+}
+
+/// Calls `visit(directory, is_v2)` for the process's cgroup of `controller` and for each ancestor.
+template <class Visit>
+void for_each_cgroup(const std::string& root, const std::string& controller, Visit visit) {
+  for (const auto& mount : read_cgroup_mounts(root, controller))
+    for (auto path = own_cgroup_path(root, mount, controller);; path.erase(path.rfind('/'))) {
+      visit(mount.directory + path, mount.is_v2);
+      if (path.empty()) break;
+    }
 }
 
 /// Returns cgroup_unlimited if the file is missing or contains "max".
@@ -89,16 +101,31 @@ std::uint64_t read_inherited_limit(const std::string& directory) {
 
 std::optional<std::uint64_t> cgroup_memory_limit(const std::string& root) {
   auto limit = cgroup_unlimited;
-  for (const auto& mount : read_cgroup_mounts(root))
-    for (auto path = own_cgroup_path(root, mount);; path.erase(path.rfind('/'))) {
-      const auto directory = mount.directory + path;
-      limit = mount.is_v2 ? std::min({limit, read_cgroup_limit(directory + "/memory.max"),
-                                      read_cgroup_limit(directory + "/memory.high")})
-                          : std::min({limit, read_inherited_limit(directory),
-                                      read_cgroup_limit(directory + "/memory.limit_in_bytes")});
-      if (path.empty()) break;
-    }
+  for_each_cgroup(root, "memory", [&](const std::string& directory, bool is_v2) {
+    limit = is_v2 ? std::min({limit, read_cgroup_limit(directory + "/memory.max"),
+                              read_cgroup_limit(directory + "/memory.high")})
+                  : std::min({limit, read_inherited_limit(directory),
+                              read_cgroup_limit(directory + "/memory.limit_in_bytes")});
+  });
   return limit < cgroup_unlimited ? std::optional{limit} : std::nullopt;
+}
+
+std::optional<double> cgroup_cpu_limit(const std::string& root) {
+  std::optional<double> limit;
+  for_each_cgroup(root, "cpu", [&](const std::string& directory, bool is_v2) {
+    // Without a limit, the quota is "max" in v2, and -1 in v1.
+    std::int64_t quota = 0, period = 0;
+    if (is_v2) {
+      std::ifstream{directory + "/cpu.max"} >> quota >> period;
+    } else {
+      std::ifstream{directory + "/cpu.cfs_quota_us"} >> quota;
+      std::ifstream{directory + "/cpu.cfs_period_us"} >> period;
+    }
+    if (quota <= 0 || period <= 0) return;
+    const auto cores = static_cast<double>(quota) / static_cast<double>(period);
+    limit = std::min(cores, limit.value_or(cores));
+  });
+  return limit;
 }
 
 }  // namespace understudy

@@ -4,7 +4,8 @@
 
 namespace understudy {
 
-http_mailbox::http_mailbox() : wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+http_mailbox::http_mailbox(std::shared_ptr<http_mailbox> worker)
+    : worker_(std::move(worker)), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 
 void http_mailbox::post(job next) {
   std::unique_lock lock{mutex_};
@@ -24,6 +25,7 @@ void http_mailbox::run_posted() {
 }
 
 void http_mailbox::post_to_worker(job next) {
+  if (worker_) return worker_->post_to_worker(std::move(next));
   const std::lock_guard lock{mutex_};
   if (closed_) return;
   worker_jobs_.push_back(std::move(next));
@@ -31,6 +33,7 @@ void http_mailbox::post_to_worker(job next) {
 }
 
 void http_mailbox::post_conversion(std::size_t bytes, job next) {
+  if (worker_) return worker_->post_conversion(bytes, std::move(next));
   const std::lock_guard lock{mutex_};
   if (closed_) return;
   conversions_.emplace(converted_bytes_ + bytes, std::pair{bytes, std::move(next)});

@@ -1,5 +1,5 @@
 #pragma once
-/// The state that the socket thread of an http_server shares with other threads. Used only inside
+/// The state that a socket thread of an http_server shares with other threads. Used only inside
 /// this folder.
 
 #include "runtime/net/http/http_server.hpp"
@@ -14,13 +14,14 @@
 
 namespace understudy {
 
-/// Holds two queues of jobs: one for the socket thread and one for the worker thread. After
-/// close(), the queues accept nothing.
+/// Holds two queues of jobs: one for a socket thread and one for the worker thread. After close(),
+/// the queues accept nothing.
 class http_mailbox {
  public:
   using job = std::function<void()>;
 
-  http_mailbox();
+  /// If `worker` is not null, the jobs for the worker thread go to that mailbox instead.
+  explicit http_mailbox(std::shared_ptr<http_mailbox> worker = nullptr);
 
   /// Queues a job for the socket thread. Only the first job in the queue causes a wake-up.
   void post(job next);
@@ -38,6 +39,7 @@ class http_mailbox {
   void close();
 
  private:
+  const std::shared_ptr<http_mailbox> worker_;
   owned_socket wakeup_;
   std::atomic<std::thread::id> socket_thread_;
   std::mutex mutex_;

@@ -1,17 +1,16 @@
 #include "runtime/net/http/http_server.hpp"
 
 #include "runtime/cluster/node_settings.hpp"
-#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/net/http/http_connection_table.hpp"
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
 #include "runtime/net/http/request_filter.hpp"
 #include "runtime/net/http/tls_stream.hpp"
-#include "runtime/net/log_limiter.hpp"
 #include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/memory_limit.hpp"
+#include "runtime/posix/thread_clocks.hpp"
 
 #include <kj/async-unix.h>
 #include <kj/compat/http.h>
@@ -19,7 +18,8 @@
 
 #include <algorithm>
 #include <array>
-#include <list>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -32,7 +32,6 @@ struct http_settings {
   std::vector<std::string> names;
   http_server::handler on_request;
   http_timeouts timeouts;
-  std::shared_ptr<http_mailbox> mailbox = std::make_shared<http_mailbox>();
   std::atomic<bool> stopping{false};
   node_ptr node;  ///< May be null.
 
@@ -55,12 +54,12 @@ struct http_settings {
     return cors_headers(request, node->settings->current()->parsed.http_origins);
   }
   bool uses_tls() const { return node && node->certificates; }
+  /// Names the calling thread for the metrics, and for tools such as top.
+  void name_this_thread(const std::string& name) const {
+    (void)::pthread_setname_np(::pthread_self(), name.c_str());
+    if (node && node->threads) node->threads->add_this_thread(name);
+  }
 };
-
-/// Returns the rejection of a request that exceeds a limit.
-http_response overloaded_response(const std::string& text) {
-  return http_failure(503, "rejected", "overloaded", text);
-}
 
 kj::Duration to_kj_duration(std::chrono::milliseconds time) {
   return time.count() * kj::MILLISECONDS;
@@ -214,220 +213,6 @@ class http_channel final : public kj::AsyncIoStream {
   bool has_failed_ = false;
 };
 
-/// Tracks the phase and the buffered bytes of all connections, and enforces the server's limits.
-class http_connection_table {
- public:
-  /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
-  /// connections. An idle connection counts as `reading`. A connection counts as `unauthenticated`
-  /// until the client logs in, also during a probe. `streaming` connections have a limit of their
-  /// own.
-  enum phase { unauthenticated, reading, responding, waiting, streaming, closed };
-  struct entry {
-    kj::Own<kj::PromiseFulfiller<void>> closer;  ///< Closes the connection when fulfilled.
-    phase state = reading;
-    kj::TimePoint request_started_at = kj::origin<kj::TimePoint>();
-    std::size_t bytes = 0;
-    std::size_t bytes_before_login = 0;  ///< The estimated memory, while `unauthenticated`.
-    user_shares::ticket share = {};      ///< Null before a login, and if the node has no users.
-  };
-  using handle = std::list<entry>::iterator;
-
-  explicit http_connection_table(const http_settings& settings)
-      : node_(settings.node.get()),
-        idle_bytes_((32u << 10) +
-                    (settings.uses_tls() ? (16u << 10) + tls_channel::open_memory_bytes : 0)) {}
-
-  handle add(kj::Own<kj::PromiseFulfiller<void>> closer, phase state) {
-    // Without users, no share bounds the connections, so a new one displaces an idle one.
-    if (state == reading && count(reading) > share_max()) close_reading(1);
-    const auto added = entries_[reading].insert(entries_[reading].end(), {kj::mv(closer)});
-    update(added, state, 0);
-    count_input(added, 0);
-    return added;
-  }
-
-  /// Counts the memory for `bytes` of input if `connection` has no login. Beyond the budget, closes
-  /// the least recently active connections without a login.
-  void count_input(handle connection, std::size_t bytes) {
-    if (connection->state != unauthenticated) return;
-    // The filter and KJ each copy the headers, of at most 16 KiB, into a buffer that doubles.
-    auto& held = connection->bytes_before_login;
-    const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
-    login_memory_.add(grown - std::exchange(held, grown));
-    for (const auto limit = login_memory_.limit(); login_memory_.bytes() > limit;)
-      evict(entries_[unauthenticated].begin(), "the connections without a login", limit);
-  }
-
-  /// Counts `connection` against the share of the user `name`: of the streams if `is_stream` is
-  /// true, and otherwise of the connections. Returns the response if the share is used up.
-  std::optional<http_response> claim_share(handle connection, const std::string& name,
-                                           user_role role, bool is_stream) {
-    auto acquired =
-        (is_stream ? stream_shares_ : connection_shares_).acquire(name, role, share_max());
-    if (!acquired) return overloaded_response(acquired.error().text);
-    connection->share = std::move(*acquired);
-    return std::nullopt;
-  }
-
-  void remove(handle connection) {
-    move(connection, closed, 0);
-    entries_[closed].erase(connection);
-  }
-
-  /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
-  void update(handle connection, phase state, std::size_t bytes) {
-    const bool is_output = state == responding || state == streaming;
-    const auto output_limit = output_memory_.limit();
-    // One response of any size fits, because the handler has already allocated the memory.
-    move(connection, state, is_output ? std::min(bytes, output_limit / 4 * 3) : bytes);
-    if (output_memory_.bytes() > output_limit) evict_largest_outputs(output_limit);
-    if (size() > connections_max_ && count(unauthenticated) > connections_max_ / 4)
-      close(entries_[unauthenticated].begin());
-    for (const auto candidates : {reading, unauthenticated, responding})
-      for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
-        if (size() <= connections_max_) return;
-        if (const auto oldest = at++; oldest != connection) close(oldest);
-      }
-  }
-
-  /// Closes up to `limit` connections that are idle or reading, the least recently active first.
-  void close_reading(std::size_t limit) {
-    for (const auto state : {unauthenticated, reading})
-      for (; limit > 0 && count(state) > 0; --limit) close(entries_[state].begin());
-  }
-
-  /// Returns the number of waiting requests at which `request` is rejected. Service requests leave
-  /// room for probes, and for the requests with which an operator finds the cause.
-  std::size_t waiting_max(handle connection, const http_request& request) const {
-    if (!is_service_request(request)) return connections_max_;
-    const auto reserve = std::max<std::size_t>(connections_max_ / 64, 2);
-    return fit_to_account(connection, connections_max_ - reserve);
-  }
-
-  /// Returns the limit on all bodies that applies to `request`. Operators get up to twice as much,
-  /// so that clients cannot hold up a restore. A client's largest body of 1 MiB, which needs twice
-  /// its size, fits even while other buffers hold the whole pool.
-  std::size_t body_bytes_max(const http_request& request) const {
-    const auto at_least = [this](std::size_t shares) {
-      return std::clamp(shares * account_->guaranteed(), body_memory_.limit(),
-                        body_memory_.bound());
-    };
-    return at_least(2) + (is_service_request(request) ? 0 : at_least(4));
-  }
-
-  /// Returns true if `connection` may keep the part of a body that it has read. Each body must
-  /// leave as much of `limit` free as the body takes, so large bodies cannot lock out smaller ones.
-  /// Makes room by closing the connections whose upload has lasted since before `stale_at`, and
-  /// then the uploads of a user who holds more than the user of `connection`.
-  bool make_room_for_body(handle connection, std::size_t limit, kj::TimePoint stale_at) {
-    constexpr std::size_t small_body_bytes_max = 4u << 10;
-    const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
-    if (connection->bytes <= small_body_bytes_max) return true;
-    for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
-      if (const auto other = at++;
-          other != connection && other->bytes > 0 && other->request_started_at < stale_at)
-        close(other);
-    while (!fits())
-      if (!evict_upload_of_other_user(connection, limit)) return false;
-    return true;
-  }
-
-  std::size_t streams_max(handle connection) const {
-    return fit_to_account(connection, streams_max_);
-  }
-
-  std::size_t count(phase state) const { return entries_[state].size(); }
-  /// Returns the number of open connections, without the streams.
-  std::size_t size() const {
-    return count(unauthenticated) + count(reading) + count(responding) + count(waiting);
-  }
-  std::size_t connections_max() const { return connections_max_; }
-
- private:
-  std::size_t share_max() const { return user_connections_max(*account_, idle_bytes_); }
-  /// Applies share_max() to `usual` connections if the node has no users, and thus no shares.
-  std::size_t fit_to_account(handle connection, std::size_t usual) const {
-    return connection->share ? usual : std::min(usual, share_max());
-  }
-
-  void move(handle connection, phase state, std::size_t bytes) {
-    if (connection->state == closed) return;
-    if (state != unauthenticated)
-      login_memory_.remove(std::exchange(connection->bytes_before_login, 0));
-    bytes_[connection->state] -= std::exchange(connection->bytes, bytes);
-    bytes_[state] += bytes;
-    auto& previous = entries_[std::exchange(connection->state, state)];
-    entries_[state].splice(entries_[state].end(), previous, connection);
-    idle_memory_.set((size() - count(unauthenticated) + count(streaming)) * idle_bytes_);
-    body_memory_.set(bytes_[reading] + bytes_[waiting]);
-    output_memory_.set(bytes_[responding] + bytes_[streaming]);
-  }
-
-  void close(handle connection) {
-    move(connection, closed, 0);
-    connection->closer->fulfill();
-  }
-
-  /// Closes `connection`, because `holders` have exceeded `limit` bytes.
-  void evict(handle connection, const char* holders, std::size_t limit) {
-    close(connection);
-    if (node_ == nullptr) return;
-    const auto user = connection->share ? *connection->share : std::string{};
-    if (!logged_.should_log(user + holders, std::chrono::steady_clock::now())) return;
-    const auto reason = std::string{holders} + " exceed " + mebibytes_text(limit) +
-                        "; look for slow clients or a flood, or raise memory_max";
-    node_->ports.log->write(severity::warning, "http_client_evicted",
-                            {{"user", user}, {"reason", reason}});
-  }
-
-  static std::string_view user_of(const entry& connection) {
-    return connection.share ? std::string_view{*connection.share} : std::string_view{};
-  }
-
-  /// Returns false unless another user has more than twice the uploads of the user of `connection`.
-  bool evict_upload_of_other_user(handle connection, std::size_t limit) {
-    std::map<std::string_view, std::size_t> totals;
-    for (const auto& each : entries_[reading]) totals[user_of(each)] += each.bytes;
-    const auto own = totals[user_of(*connection)];
-    const auto [user, bytes] =
-        *std::ranges::max_element(totals, {}, [](const auto& each) { return each.second; });
-    if (bytes <= 2 * own) return false;
-    const auto size = [name = user](const entry& each) {
-      return user_of(each) == name ? each.bytes : 0;
-    };
-    evict(std::ranges::max_element(entries_[reading], {}, size), "the request bodies", limit);
-    return true;
-  }
-
-  void evict_largest_outputs(std::size_t limit) {
-    std::vector<handle> connections;
-    std::vector<memory_holder> holders;
-    for (const auto state : {responding, streaming})
-      for (auto at = entries_[state].begin(); at != entries_[state].end(); ++at) {
-        connections.push_back(at);
-        holders.push_back({user_of(*at), at->bytes});
-      }
-    for (const auto position : select_largest_holders(holders, limit))
-      evict(connections[position], "the unsent responses", limit);
-  }
-
-  const node_context* const node_;  ///< May be null.
-  const std::shared_ptr<memory_account> account_ = memory_account_of(node_);
-  memory_claim idle_memory_{account_, memory_use::connections};
-  memory_claim login_memory_{account_, memory_use::http_logins};
-  memory_claim body_memory_{account_, memory_use::http_bodies};
-  memory_claim output_memory_{account_, memory_use::http_responses};
-  const std::size_t idle_bytes_;  ///< The memory of one connection without input and output.
-  const std::size_t connections_max_ = process_descriptor_budget().http_connections;
-  const std::size_t streams_max_ =
-      std::min(process_descriptor_budget().http_streams, idle_memory_.bound() / idle_bytes_);
-  user_shares connection_shares_{connections_max_, "HTTP connections"};
-  user_shares stream_shares_{streams_max_, "watches"};
-  log_limiter logged_;
-  std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
-  std::array<std::size_t, 6> bytes_{};       ///< By phase.
-};
-
 /// Returns true if the header `name` is a comma-separated list that contains `token`.
 bool has_header_token(const http_headers& headers, std::string_view name, std::string_view token) {
   const auto header = headers.find(name);
@@ -522,28 +307,43 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
  public:
   http_connection(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer,
                   const http_settings& settings, http_connection_table& table,
-                  http_connection_table::handle entry, http_client_identity identity)
+                  std::shared_ptr<http_mailbox> mailbox, http_client_identity identity)
       : settings_(settings),
+        mailbox_(std::move(mailbox)),
         identity_(std::move(identity)),
-        reading_(entry->state),
+        reading_(settings.users() != nullptr ? table.unauthenticated : table.reading),
         timer_(timer),
         table_(table),
-        entry_(entry),
         channel_(kj::mv(socket), timer, settings.timeouts,
-                 [this](std::size_t bytes) { table_.count_input(entry_, bytes); }),
-        server_(timer, kj_header_table(), *this, server_settings()) {}
+                 [this](std::size_t bytes) {
+                   if (!has_logged_in()) table_.count_input(entry_, bytes);
+                 }),
+        server_(timer, kj_header_table(), *this, server_settings()),
+        entry_(table.add(make_closer(), reading_)) {}
   ~http_connection() { table_.remove(entry_); }
 
   kj::Promise<void> run() {
-    return server_.listenHttpCleanDrain(channel_).then([this](bool) {
+    auto served = server_.listenHttpCleanDrain(channel_).then([this](bool) {
       std::exchange(request_, {});
       table_.update(entry_, reading_, 0);
       return channel_.close();
     });
+    return served.exclusiveJoin(kj::mv(evicted_->promise));
   }
 
  private:
   using phase = http_exchange::phase;
+
+  /// Returns a function with which any thread can end run(). Only the connection's own thread may
+  /// touch a KJ promise, and the connection may have ended by the time that this thread runs.
+  std::function<void()> make_closer() const {
+    return [mailbox = mailbox_, evicted = std::weak_ptr{evicted_}] {
+      const auto close = [evicted] {
+        if (const auto alive = evicted.lock()) alive->fulfiller->fulfill();
+      };
+      mailbox->is_socket_thread() ? close() : mailbox->post(close);
+    };
+  }
 
   kj::HttpServerSettings server_settings() {
     kj::HttpServerSettings settings;
@@ -581,7 +381,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     request_.headers.erase("Authorization");
     if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
     exchange_ = std::make_shared<http_exchange>();
-    entry_->request_started_at = timer_.now();
+    table_.start_request(entry_, now());
     is_body_discarded_ = false;
     auto served =
         expects_continue()
@@ -602,12 +402,12 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
       return std::nullopt;
     }
     if (auto refusal = authenticate(users, request_)) return refusal;
-    if (!entry_->share || *entry_->share != request_.client.user) {
+    if (user_ != request_.client.user) {
       const auto table = users.current();
       const auto* rights = table->find(request_.client);
-      role_ = rights != nullptr ? rights->role : user_role::none;
-      if (auto refusal = table_.claim_share(entry_, request_.client.user, role_, false))
-        return refusal;
+      const auto role = rights != nullptr ? rights->role : user_role::none;
+      if (auto refusal = table_.claim_share(entry_, request_.client.user, role)) return refusal;
+      user_ = request_.client.user;
     }
     reading_ = table_.reading;
     return std::nullopt;
@@ -623,9 +423,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   /// Returns false if the node has users and the client has sent only a probe so far.
   bool has_logged_in() const { return reading_ != table_.unauthenticated; }
 
-  /// Records the phase of a request. A probe must not gain the protection of a login.
-  void enter(http_connection_table::phase state, std::size_t bytes) {
-    table_.update(entry_, has_logged_in() ? state : reading_, bytes);
+  /// Returns the phase to record for `state`. A probe must not gain the protection of a login.
+  http_connection_table::phase phase_for(http_connection_table::phase state) const {
+    return has_logged_in() ? state : reading_;
+  }
+
+  /// Returns the time of the thread's last poll. The timers of all threads read the same clock.
+  time_point now() const {
+    return time_point{duration{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::NANOSECONDS}};
   }
 
   /// Returns true if the client waits for "100 Continue" before sending the body.
@@ -642,12 +447,12 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   /// Reads the rest of the body, and then calls the handler and sends the response.
   kj::Promise<void> read_body(kj::AsyncInputStream& body, Response& out) {
     return body.tryRead(buffer_.begin(), 1, buffer_.size())
-        .then([this, &body, &out](std::size_t count) {
+        .then([this, &body, &out](std::size_t count) -> kj::Promise<void> {
           // A GET may come without a login, so the handler learns only that it has a body.
           if (request_.method != "POST" && count > 0) request_.body = "...";
           if (request_.method == "POST" && !is_body_discarded_)
             request_.body.append(buffer_.begin(), count);
-          table_.update(entry_, reading_, request_.body.size());
+          if (!table_.update(entry_, reading_, request_.body.size())) return channel_.fail();
           if (count > 0) discard_body_if_too_large();
           if (count > 0 && body.tryGetLength().orDefault(1) > 0) return read_body(body, out);
           call_handler();
@@ -656,17 +461,14 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   }
 
   void discard_body_if_too_large() {
-    const auto limit = table_.body_bytes_max(request_);
-    const auto stale_at = timer_.now() - to_kj_duration(settings_.timeouts.progress);
-    if (table_.make_room_for_body(entry_, limit, stale_at)) return;
+    if (table_.make_room_for_body(entry_, request_, now() - settings_.timeouts.progress)) return;
     is_body_discarded_ = true;
     std::string{}.swap(request_.body);
-    table_.update(entry_, reading_, 0);
   }
 
   void call_handler() {
     auto request = std::move(request_);
-    const http_reply reply{settings_.mailbox, exchange_};
+    const http_reply reply{mailbox_, exchange_};
     if (const auto reason = settings_.check_site(request, !cors_.empty()); !reason.empty())
       return reply.send(http_error(403, reason));
     if (is_body_discarded_)
@@ -674,12 +476,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
           overloaded_response("the request bodies at this node have reached their limit of " +
                               std::to_string(table_.body_bytes_max(request) >> 20) +
                               " MiB; retry later, or raise memory_max"));
-    if (const auto limit = table_.waiting_max(entry_, request);
-        table_.count(table_.waiting) >= limit)
-      return reply.send(overloaded_response("this node has reached its limit of " +
-                                            std::to_string(limit) +
-                                            " pending requests; retry later"));
-    enter(table_.waiting, request.body.size());
+    if (auto refusal = table_.admit_request(entry_, request, phase_for(table_.waiting)))
+      return reply.send(std::move(*refusal));
     reply.run([&] { settings_.on_request(std::move(request), reply); });
   }
 
@@ -693,7 +491,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
 
   void on_exchange_changed() {
     if (on_change_.get() != nullptr) on_change_->fulfill();
-    if (entry_->state == table_.streaming) count_stream_bytes();
+    if (is_stream_) count_stream_bytes();
   }
 
   /// Counts the chunks that wait, and the chunks that are being sent with the channel's copy.
@@ -725,17 +523,17 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     });
   }
 
+  /// Counts the connection as a stream until its end. Returns the response if there is no room.
+  std::optional<http_response> become_stream() {
+    if (auto refusal = table_.admit_stream(entry_)) return refusal;
+    is_stream_ = true;
+    channel_.end_after_request();
+    return std::nullopt;
+  }
+
   /// Counts a long poll as a stream if many requests wait. Returns false if there is no room.
   bool make_room_for_long_poll() {
-    if (entry_->state != table_.waiting ||
-        table_.count(table_.waiting) <= table_.connections_max() / 4)
-      return true;
-    if (table_.count(table_.streaming) >= table_.streams_max(entry_)) return false;
-    if (const auto user = entry_->share; user && table_.claim_share(entry_, *user, role_, true))
-      return false;
-    table_.update(entry_, table_.streaming, 0);
-    channel_.end_after_request();
-    return true;
+    return !table_.is_crowding_out_requests(entry_) || !become_stream();
   }
 
   kj::Promise<void> await_response(Response& out) {
@@ -753,8 +551,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     auto response = for_client(std::move(exchange_->response));
     lock.unlock();
     // The channel copies the body.
-    enter(entry_->state == table_.streaming ? table_.streaming : table_.responding,
-          2 * response.body.size());
+    table_.update(entry_, phase_for(is_stream_ ? table_.streaming : table_.responding),
+                  2 * response.body.size());
     return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
   }
 
@@ -774,16 +572,8 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   }
 
   kj::Promise<void> send_stream(const http_response& head, Response& out) {
-    if (table_.count(table_.streaming) >= table_.streams_max(entry_))
-      return channel_.fail(
-          for_client(http_error(503, "this node has reached its limit of " +
-                                         std::to_string(table_.streams_max(entry_)) + " watches")));
-    if (const auto user = entry_->share)
-      if (auto refusal = table_.claim_share(entry_, *user, role_, true))
-        return channel_.fail(for_client(std::move(*refusal)));
-    table_.update(entry_, table_.streaming, 0);
+    if (auto refusal = become_stream()) return channel_.fail(for_client(std::move(*refusal)));
     exchange_->on_change = [this] { on_exchange_changed(); };
-    channel_.end_after_request();
     // Only a read detects that the client has left while the stream has nothing to send.
     const auto until_client_leaves = [this](kj::Promise<void> sent) {
       return sent.exclusiveJoin(
@@ -832,13 +622,15 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   }
 
   const http_settings& settings_;
+  const std::shared_ptr<http_mailbox> mailbox_;  ///< The mailbox of the connection's thread.
   const http_client_identity identity_;
   /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
   http_connection_table::phase reading_;
-  user_role role_ = user_role::none;  ///< The role of the user whose share the connection uses.
+  std::optional<std::string> user_;  ///< The user whose share the connection uses.
   kj::Timer& timer_;
   http_connection_table& table_;
-  http_connection_table::handle entry_;
+  const std::shared_ptr<kj::PromiseFulfillerPair<void>> evicted_ =
+      std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
   http_channel channel_;
   kj::HttpServer server_;
   kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
@@ -846,101 +638,139 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
   http_headers cors_;  ///< The CORS headers for the response to the current request.
   bool is_head_ = false;
   bool is_watch_ = false;
+  bool is_stream_ = false;          ///< True once the table counts the connection as a stream.
   bool is_body_discarded_ = false;  ///< True if the current request's body has found no room.
   std::string outgoing_;            ///< The part of the response body that is being written.
   std::shared_ptr<http_exchange> exchange_;
   kj::Own<kj::PromiseFulfiller<void>> on_change_;
+  /// Declared last, so that an exception in the constructor leaves no entry behind.
+  const http_connection_table::handle entry_;
 };
 
-/// The event loop of the socket thread. The loop accepts connections and runs the posted jobs.
+/// What other threads know of one socket thread.
+struct socket_thread {
+  std::shared_ptr<http_mailbox> mailbox;
+  /// Starts to serve a connection. Only the thread itself sets and calls this function.
+  std::function<void(tls_connection&)> adopt = {};
+  std::thread handle = {};
+};
+
+/// Gives the new connections to the socket threads in turn.
+///
+/// With SO_REUSEPORT, the kernel would choose the thread by a hash. That spreads the few
+/// connections of a proxy unevenly, and lets a second node bind the same port by mistake.
+class connection_dispatcher {
+ public:
+  connection_dispatcher(std::vector<socket_thread>& threads, const http_connection_table& table)
+      : threads_(threads), table_(table) {}
+
+  /// Takes over `client`, whose channel is null without TLS. Only one thread may call.
+  void dispatch(std::shared_ptr<tls_connection> client) {
+    auto& target = threads_[dispatched_++ % threads_.size()];
+    ++in_transit_;
+    const auto adopt = [this, &target, client = std::move(client)] {
+      // KJ throws if the kernel has no memory to watch another socket.
+      (void)kj::runCatchingExceptions([&] { target.adopt(*client); });
+      --in_transit_;
+    };
+    target.mailbox->is_socket_thread() ? adopt() : target.mailbox->post(adopt);
+  }
+
+  /// Returns true if new connections must stay in the kernel's backlog. No limit of the table
+  /// counts the sockets that a thread has yet to adopt or to close, so a flood could otherwise
+  /// take all descriptors while one thread waits for a core.
+  bool is_behind() const {
+    return in_transit_ + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
+  }
+
+ private:
+  std::vector<socket_thread>& threads_;
+  const http_connection_table& table_;
+  std::size_t dispatched_ = 0;
+  std::atomic<std::size_t> in_transit_{0};
+};
+
+/// The event loop of one socket thread. The loop serves its connections and runs the posted jobs.
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
-  http_loop(const http_settings& settings, std::vector<owned_socket> listeners)
-      : settings_(settings) {
-    if (settings.uses_tls())
-      accept_tls(std::move(listeners));
-    else
-      for (auto& each : listeners)
-        listeners_.push_back(io_.lowLevelProvider->wrapListenSocketFd(
-            each.release(), kj::LowLevelAsyncIoProvider::TAKE_OWNERSHIP));
-
+  http_loop(const http_settings& settings, http_connection_table& table,
+            connection_dispatcher& dispatcher, socket_thread& own)
+      : settings_(settings), table_(table), dispatcher_(dispatcher), mailbox_(own.mailbox) {
+    own.adopt = [this](tls_connection& client) { serve(client); };
     // Poll the sockets and the timers even if one fast client always has more input. A new
     // connection needs several polls, and an event of an upload decrypts and copies kilobytes.
     io_.waitScope.setBusyPollInterval(32);
   }
 
-  /// Serves until the server stops, and then finishes the responses in progress.
-  void run() {
-    using observer = kj::UnixEventPort::FdObserver;
-    observer wakeup{io_.unixEventPort, settings_.mailbox->wakeup_descriptor(),
-                    observer::OBSERVE_READ};
+  /// Serves until the server stops, and then finishes the responses in progress. Meanwhile accepts
+  /// the cleartext connections of `listeners`, for all threads.
+  void run(const std::vector<owned_socket>& listeners) {
+    observer wakeup{io_.unixEventPort, mailbox_->wakeup_descriptor(), observer::OBSERVE_READ};
     kj::Vector<kj::Promise<void>> accepting;
-    for (auto& each : listeners_) accepting.add(accept(*each).eagerlyEvaluate(nullptr));
+    for (const auto& each : listeners) {
+      auto backlog = kj::heap<observer>(io_.unixEventPort, each.get(), observer::OBSERVE_READ);
+      auto forever = accept_forever(each.get(), *backlog);
+      accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
+    }
     while (!settings_.stopping) {
       auto woken = wakeup.whenBecomesReadable();
-      settings_.mailbox->run_posted();
+      mailbox_->run_posted();
       if (settings_.stopping) break;
       woken.wait(io_.waitScope);
       // Serve the sockets that are ready before the jobs run, so that batches are large.
       kj::evalLast([] {}).exclusiveJoin(timer_.afterDelay(kj::MILLISECONDS)).wait(io_.waitScope);
     }
     accepting.clear();
-    tls_.reset();
     const auto deadline = timer_.now() + kj::SECONDS;
     do {
-      table_.close_reading(table_.size());
-      settings_.mailbox->run_posted();
+      table_.close_idle(SIZE_MAX);
+      mailbox_->run_posted();
       timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
-    } while (table_.count(table_.waiting) + table_.count(table_.responding) +
-                     table_.count(table_.streaming) >
-                 0 &&
-             timer_.now() < deadline);
+    } while (table_.has_responses_in_progress() && timer_.now() < deadline);
   }
 
  private:
-  kj::Promise<void> accept(kj::ConnectionReceiver& listener) {
-    return kj::evalLater([&listener] { return listener.accept(); })
-        .then([this](kj::Own<kj::AsyncIoStream> socket) {
-          auto peer = peer_address_text(socket->getFd().orDefault(-1));
-          serve(kj::mv(socket), {std::move(peer)});
-        })
-        .catch_([this](kj::Exception&&) {
-          // The process has no descriptor left. Without a pause, retrying would occupy the thread.
-          table_.close_reading(1);
-          return timer_.afterDelay(100 * kj::MILLISECONDS);
-        })
-        .then([this, &listener] { return accept(listener); });
+  using observer = kj::UnixEventPort::FdObserver;
+
+  kj::Promise<void> accept_forever(int listener, observer& backlog) {
+    return kj::evalLater([this, listener, &backlog] { return accept(listener, backlog); })
+        .then([this, listener, &backlog] { return accept_forever(listener, backlog); });
   }
 
-  void accept_tls(std::vector<owned_socket> listeners) {
-    const auto adopt = [this](tls_connection& client) {
-      http_client_identity identity{peer_address_text(client.socket.get()), client.client};
-      auto socket = io_.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{client.socket.release()});
-      serve(kj::heap<tls_stream>(kj::mv(socket), std::move(client.channel),
-                                 std::move(client.plaintext)),
-            std::move(identity));
-    };
-    tls_.emplace(settings_.node, std::move(listeners),
-                 tls_acceptor::options{
-                     "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
-                     table_.connections_max(),
-                     [adopt, mailbox = settings_.mailbox](std::shared_ptr<tls_connection> client) {
-                       // KJ throws if the kernel has no memory to watch another socket.
-                       mailbox->post([adopt, client] {
-                         (void)kj::runCatchingExceptions([&] { adopt(*client); });
-                       });
-                     }});
+  /// Accepts at most one connection, and resolves when the next attempt is due. KJ's own listener
+  /// would tie the socket to this thread.
+  kj::Promise<void> accept(int listener, observer& backlog) {
+    if (dispatcher_.is_behind()) return timer_.afterDelay(kj::MILLISECONDS);
+    owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+    if (socket) {
+      const int on = 1;
+      (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      dispatcher_.dispatch(
+          std::make_shared<tls_connection>(tls_connection{std::move(socket), nullptr}));
+      return kj::READY_NOW;
+    }
+    if (errno == EAGAIN) return backlog.whenBecomesReadable();
+    // The other errors concern only the connection, for example because the client has left.
+    if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
+      return timer_.afterDelay(kj::MILLISECONDS);
+    // The process has no descriptor left. Without a pause, retrying would occupy the thread.
+    table_.close_idle(1);
+    return timer_.afterDelay(100 * kj::MILLISECONDS);
   }
 
-  /// Starts to serve a new connection. Every connection enters here, as a plain byte stream.
-  void serve(kj::Own<kj::AsyncIoStream> socket, http_client_identity identity) {
-    auto closed = kj::newPromiseAndFulfiller<void>();
-    const auto entry =
-        table_.add(kj::mv(closed.fulfiller),
-                   settings_.users() != nullptr ? table_.unauthenticated : table_.reading);
-    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, entry,
+  /// Starts to serve a new connection.
+  void serve(tls_connection& client) {
+    using provider = kj::LowLevelAsyncIoProvider;
+    http_client_identity identity{peer_address_text(client.socket.get()), client.client};
+    auto socket =
+        io_.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{client.socket.release()},
+                                           provider::ALREADY_NONBLOCK | provider::ALREADY_CLOEXEC);
+    if (client.channel)
+      socket = kj::heap<tls_stream>(kj::mv(socket), std::move(client.channel),
+                                    std::move(client.plaintext));
+    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, mailbox_,
                                                 std::move(identity));
-    auto served = connection->run().exclusiveJoin(kj::mv(closed.promise));
+    auto served = connection->run();
     connections_.add(served.attach(kj::mv(connection)));
   }
 
@@ -948,20 +778,23 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
   void taskFailed(kj::Exception&&) override {}
 
   const http_settings& settings_;
+  http_connection_table& table_;
+  connection_dispatcher& dispatcher_;
+  const std::shared_ptr<http_mailbox> mailbox_;
   kj::AsyncIoContext io_ = start_kj_event_loop();
   kj::Timer& timer_ = io_.provider->getTimer();
-  std::vector<kj::Own<kj::ConnectionReceiver>> listeners_;  ///< Empty with TLS.
-  http_connection_table table_{settings_};
   kj::TaskSet connections_{*this};
-  std::optional<tls_acceptor> tls_;
 };
 
 }  // namespace
 
 struct http_server::impl : http_settings {
-  std::vector<owned_socket> listeners;  ///< Move to the socket thread.
+  std::vector<owned_socket> listeners;  ///< Move to `tls`, or to the first socket thread.
   std::uint16_t port = 0;
-  std::thread loop;
+  std::optional<http_connection_table> table;
+  std::vector<socket_thread> threads;  ///< The first mailbox also has the jobs of `worker`.
+  std::optional<connection_dispatcher> dispatcher;
+  std::optional<tls_acceptor> tls;
   std::thread worker;
 };
 
@@ -985,21 +818,44 @@ std::uint16_t http_server::port() const {
   return impl_->port;
 }
 
-void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr node) {
-  impl_->node = std::move(node);
-  impl_->on_request = std::move(on_request);
-  impl_->timeouts = timeouts;
-  impl_->worker = std::thread{[mailbox = impl_->mailbox] { mailbox->run_worker(); }};
-  impl_->loop = std::thread{[settings = impl_.get()] {
-    http_loop{*settings, std::move(settings->listeners)}.run();
+void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr node,
+                        unsigned threads) {
+  auto& server = *impl_;
+  server.node = std::move(node);
+  server.on_request = std::move(on_request);
+  server.timeouts = timeouts;
+  server.table.emplace(server.node.get());
+  const auto first = std::make_shared<http_mailbox>();
+  server.threads.push_back({first});
+  while (server.threads.size() < threads)
+    server.threads.push_back({std::make_shared<http_mailbox>(first)});
+  server.dispatcher.emplace(server.threads, *server.table);
+  if (server.uses_tls())
+    server.tls.emplace(
+        server.node, std::exchange(server.listeners, {}),
+        tls_acceptor::options{
+            "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
+            server.table->connections_max(),
+            std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher)});
+  server.worker = std::thread{[&server, first] {
+    server.name_this_thread("http_worker");
+    first->run_worker();
   }};
+  for (std::size_t i = 0; i < server.threads.size(); ++i)
+    server.threads[i].handle =
+        std::thread{[&server, i, listeners = std::exchange(server.listeners, {})] {
+          server.name_this_thread("http_" + std::to_string(i));
+          http_loop{server, *server.table, *server.dispatcher, server.threads[i]}.run(listeners);
+        }};
 }
 
 http_server::~http_server() {
+  impl_->tls.reset();
   impl_->stopping = true;
-  impl_->mailbox->post([] {});
-  if (impl_->loop.joinable()) impl_->loop.join();
-  impl_->mailbox->close();
+  for (auto& each : impl_->threads) each.mailbox->post([] {});
+  for (auto& each : impl_->threads)
+    if (each.handle.joinable()) each.handle.join();
+  for (auto& each : impl_->threads) each.mailbox->close();
   if (impl_->worker.joinable()) impl_->worker.join();
 }
 

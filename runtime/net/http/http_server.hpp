@@ -2,10 +2,12 @@
 /// The HTTP/1.1 server for the admin interface, built on KJ's HTTP library. Connections stay alive
 /// between requests, and responses can stream. Slow clients do not delay other clients.
 ///
-/// One thread, the socket thread, serves all sockets and never blocks. A second thread, the worker,
-/// runs long jobs. A request that waits for the cluster occupies no thread.
+/// One or more socket threads take the new connections in turn, and never block. A connection stays
+/// on its thread, so "the socket thread" of a request is the thread of the request's connection.
+/// One further thread, the worker, runs the long jobs of all connections. A request that waits for
+/// the cluster occupies no thread.
 ///
-/// Limits, in addition to http_timeouts and the size limits in request_filter.hpp:
+/// Limits for all threads together, in addition to http_timeouts and to request_filter.hpp:
 /// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
 ///   Beyond that limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
@@ -139,7 +141,7 @@ struct http_timeouts {
 class http_server {
  public:
   /// The callback for each HTTP request. Runs on the socket thread, so it must return quickly and
-  /// must not block.
+  /// must not block. With several socket threads, the calls overlap.
   using handler = std::function<void(http_request, const http_reply&)>;
 
   /// Listens on `address`. Connections wait until serve() is called. `names` lists the accepted
@@ -150,10 +152,10 @@ class http_server {
   /// Stops accepting requests, and waits up to one second for the responses in progress.
   ~http_server();
 
-  /// Starts to serve. `node` provides the certificates and the users. Without a node, the server
-  /// uses cleartext and all clients are anonymous.
+  /// Starts to serve, on `threads` socket threads. `node` provides the certificates and the users.
+  /// Without a node, the server uses cleartext and all clients are anonymous.
   void serve(handler on_request, http_timeouts timeouts = {},
-             std::shared_ptr<const node_context> node = nullptr);
+             std::shared_ptr<const node_context> node = nullptr, unsigned threads = 1);
   std::uint16_t port() const;
 
  private:

@@ -92,7 +92,7 @@ TEST(AddressConfig, ReportsEachErrorInOneLine) {
   EXPECT_EQ(
       error_of(config_with("", 3, "interface = \"eth0\"\n")),
       "kv.toml:8: node.interface: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, audit_file, priority, memory_max, zone, host or weight");
+      "certificate_name, audit_file, priority, memory_max, zone, host, weight or http_threads");
 }
 
 }  // namespace

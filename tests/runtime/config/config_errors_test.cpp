@@ -39,7 +39,8 @@ TEST(ConfigError, ReportsUnknownKeysWithSuggestion) {
   EXPECT_EQ(
       after_node("rack = \"x\"\n"),
       "demo.toml:8: node.rack: unknown key; known are name, address, listen, admin, data, tls, "
-      "certificate_name, audit_file, priority, memory_max, zone, host, weight or redis");
+      "certificate_name, audit_file, priority, memory_max, zone, host, weight, http_threads or "
+      "redis");
 }
 
 TEST(ConfigError, RejectsInvalidWitnesses) {
@@ -102,6 +103,16 @@ TEST(ConfigError, RejectsInvalidMemoryLimits) {
               "\"512MiB\" or \"2GiB\"");
   EXPECT_EQ(after_node("memory_max = \"128MB\"\n"),
             "demo.toml:8: node.memory_max: must be at least 128MiB, is 128MB");
+}
+
+TEST(ConfigError, RejectsHttpThreadsThatWouldHaveNoEffect) {
+  const std::string admin = "admin = \"127.0.0.1:8101\"\n";
+  EXPECT_EQ(after_node(admin + "http_threads = 4\n"), "accepted");
+  EXPECT_EQ(after_node(admin + "http_threads = 0\n"),
+            "demo.toml:9: node.http_threads: must be from 1 to 64, is 0");
+  EXPECT_EQ(after_node("http_threads = 4\n"),
+            "demo.toml:8: node.http_threads: the node serves no HTTP; add the key admin, or remove "
+            "this key");
 }
 
 TEST(ConfigError, RejectsInvalidPartitionCounts) {

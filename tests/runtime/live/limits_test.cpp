@@ -1,5 +1,6 @@
-// Tests the limits of a live process: the cgroup's memory limit, the measurement of memory, the
-// budget of file descriptors, and TCP keepalive.
+// Tests the limits of a live process: the cgroup's limits, the cores, the measurement of memory,
+// the budget of file descriptors, and TCP keepalive.
+#include "runtime/live/cores.hpp"
 #include "runtime/live/memory/cgroup.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -10,6 +11,7 @@
 #include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
+#include <sched.h>
 
 #include <bit>
 #include <cstring>
@@ -78,6 +80,47 @@ TEST_F(CgroupLimit, IsFoundInVersion1AtAnyMountPoint) {
   EXPECT_EQ(limit(), 5000u);
   write("my groups/memory.stat", "cache 7\nhierarchical_memory_limit 3000");
   EXPECT_EQ(limit(), 3000u);
+}
+
+// nginx/unit#1042: a container with a quota of two cores sees all cores of its host.
+TEST_F(CgroupLimit, OfTheCpuIsTheSmallestQuotaOfAllAncestors) {
+  mount_v2("/pods/app");
+  write("sys/fs/cgroup/pods/app/cpu.max", "max 100000");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), std::nullopt);
+  write("sys/fs/cgroup/pods/cpu.max", "125000 50000");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), 2.5);
+  write("sys/fs/cgroup/pods/app/cpu.max", "300000 100000");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), 2.5);
+}
+
+TEST_F(CgroupLimit, OfTheCpuIsFoundInVersion1) {
+  write("proc/self/cgroup", "6:cpuset:/other\n5:cpu,cpuacct:/docker/1\n0::/");
+  write("proc/self/mountinfo",
+        "30 2 0:26 / /cpuset rw - cgroup cgroup rw,cpuset\n"
+        "31 2 0:27 / /cpu rw - cgroup cgroup rw,cpu,cpuacct");
+  write("cpu/docker/1/cpu.cfs_period_us", "100000");
+  write("cpu/docker/1/cpu.cfs_quota_us", "-1");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), std::nullopt);
+  write("cpu/docker/1/cpu.cfs_quota_us", "50000");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), 0.5);
+}
+
+TEST(AvailableCores, FollowTheAffinityMask) {
+  std::thread{[] {
+    cpu_set_t one{};
+    CPU_SET(static_cast<unsigned>(::sched_getcpu()), &one);
+    ASSERT_EQ(::sched_setaffinity(0, sizeof one, &one), 0);
+    EXPECT_EQ(available_cores(), std::min(1.0, cgroup_cpu_limit().value_or(1)));
+  }}.join();
+}
+
+TEST(DefaultHttpThreads, AreAQuarterOfTheCoresOfOneNode) {
+  EXPECT_EQ(default_http_threads(0.5, 1), 1u);
+  EXPECT_EQ(default_http_threads(7.9, 1), 1u);
+  EXPECT_EQ(default_http_threads(8, 1), 2u);
+  EXPECT_EQ(default_http_threads(256, 1), 4u);
+  EXPECT_EQ(default_http_threads(16, 2), 2u);
+  EXPECT_EQ(default_http_threads(16, 8), 1u);
 }
 
 TEST(NodeMemoryLimit, IsConfiguredOrAShareOfTheAvailableMemory) {

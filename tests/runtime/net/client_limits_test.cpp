@@ -1,5 +1,6 @@
 // Tests that the connections of one HTTP client cannot harm other clients: the shares of the users,
-// and the budgets for unsent responses and for connections without a login.
+// and the budgets for unsent responses and for connections without a login. The limits
+// are the same with one socket thread and with four.
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/net/connection_limits.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -55,7 +56,7 @@ class eviction_log final : public log_sink {
   std::string text_;
 };
 
-struct HttpClientLimits : testing::Test {
+struct HttpClientLimits : testing::TestWithParam<unsigned> {
   static std::string secret_of(const std::string& name) { return name + std::string(32, '-'); }
 
   void SetUp() override {
@@ -73,7 +74,8 @@ struct HttpClientLimits : testing::Test {
     node->memory = memory;
     set_process_descriptor_budget({.http_connections = 96, .http_streams = 10'000});
     constexpr std::chrono::hours never{1};
-    server->serve(std::bind_front(&HttpClientLimits::handle, this), {never, never, never}, node);
+    server->serve(std::bind_front(&HttpClientLimits::handle, this), {never, never, never}, node,
+                  GetParam());
   }
   void TearDown() override { set_process_descriptor_budget(usual_descriptors); }
 
@@ -113,7 +115,10 @@ struct HttpClientLimits : testing::Test {
   std::list<raw_http> clients;
 };
 
-TEST_F(HttpClientLimits, OneUserCannotTakeAllConnections) {
+INSTANTIATE_TEST_SUITE_P(Threads, HttpClientLimits, testing::Values(1u, 4u),
+                         testing::PrintToStringParamName());
+
+TEST_P(HttpClientLimits, OneUserCannotTakeAllConnections) {
   const auto [count, refusal] = get_until_refused("peek", "/");
   EXPECT_EQ(count, 68);
   EXPECT_THAT(refusal, AllOf(StartsWith("HTTP/1.1 503"),
@@ -123,14 +128,14 @@ TEST_F(HttpClientLimits, OneUserCannotTakeAllConnections) {
   EXPECT_THAT(get("peek", "/readyz"), HasSubstr("{peek}")) << "a probe needs no share";
 }
 
-TEST_F(HttpClientLimits, OneUserCannotTakeAllWatches) {
+TEST_P(HttpClientLimits, OneUserCannotTakeAllWatches) {
   EXPECT_THAT(get_until_refused("peek", "/stream").second,
               HasSubstr("user peek is 90 of this node's 128 watches"));
   EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200")) << "a watch is no connection";
   EXPECT_THAT(get("shop", "/stream"), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_F(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) {
+TEST_P(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) {
   memory_claim others{memory->account(), memory_use::replication};
   others.set(others.limit());
   EXPECT_THAT(get_until_refused("peek", "/").second, HasSubstr("while memory is scarce"));
@@ -140,25 +145,25 @@ TEST_F(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) 
   EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_F(HttpClientLimits, IdleConnectionsLeaveHalfOfThePool) {
+TEST_P(HttpClientLimits, IdleConnectionsLeaveHalfOfThePool) {
   memory_claim others{memory->account(), memory_use::replication};
   others.set(others.limit() - (2u << 20));
   EXPECT_THAT(get_until_refused("peek", "/").second, HasSubstr("while memory is scarce"));
   EXPECT_GE(memory->account()->left_for(memory_use::replies), 1u << 20);
 }
 
-TEST_F(HttpClientLimits, AProbeIgnoresAWrongSecret) {
+TEST_P(HttpClientLimits, AProbeIgnoresAWrongSecret) {
   EXPECT_THAT(get("eve", "/readyz"), AllOf(StartsWith("HTTP/1.1 200"), HasSubstr("{}")));
 }
 
-TEST_F(HttpClientLimits, ClosesUnreadResponsesBeyondTheBudget) {
+TEST_P(HttpClientLimits, ClosesUnreadResponsesBeyondTheBudget) {
   EXPECT_TRUE(get("shop", "/large").ends_with("}")) << "one response may exceed the budget";
   for (int i = 0; i < 2; ++i) send("peek", "/large");
   EXPECT_THAT(log->wait(), StartsWith("peek;the unsent responses exceed 4 MiB"));
   EXPECT_THAT(get("shop"), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_F(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
+TEST_P(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
   const auto post = [&](const std::string& name, std::size_t sent, std::size_t missing) -> auto& {
     const auto& client = clients.emplace_back(server->port());
     client.send("POST /api/v1/services/s/R HTTP/1.1\r\nAuthorization: Bearer " + secret_of(name) +
@@ -173,7 +178,7 @@ TEST_F(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
     ASSERT_THAT(post("shop", 200u << 10, 0).read_until("}"), StartsWith("HTTP/1.1 200"));
 }
 
-TEST_F(HttpClientLimits, ClosesSlowStreamsBeyondTheBudget) {
+TEST_P(HttpClientLimits, ClosesSlowStreamsBeyondTheBudget) {
   for (const auto* name : {"shop", "peek", "peek"}) (void)get(name, "/stream");
   const std::lock_guard lock{mutex};
   for (const std::size_t i : {1u, 2u}) (void)streams[i].write(std::string(16u << 20, 'x'));
@@ -182,7 +187,7 @@ TEST_F(HttpClientLimits, ClosesSlowStreamsBeyondTheBudget) {
   EXPECT_EQ(clients.front().read_until("next\r\n"), "4\r\nnext\r\n");
 }
 
-TEST_F(HttpClientLimits, ClosesTheOldestConnectionsWithoutALoginBeyondTheBudget) {
+TEST_P(HttpClientLimits, ClosesTheOldestConnectionsWithoutALoginBeyondTheBudget) {
   const auto& established = send("shop", "/");
   (void)established.read_until("}");
   for (int i = 0; i < 20; ++i)

@@ -10,6 +10,7 @@ Requires wrk and redis-benchmark. A MODE selects another measurement:
   --plot FILE.svg       draws latency against offered load; requires matplotlib and the target open_loop
   --restate DIRECTORY   compares with Restate, after `npm install @restatedev/restate-server @restatedev/restate-sdk` in DIRECTORY
   --kv PROGRAM          compares kv with the kv of another commit
+  --http-threads N      compares the CPU time of counter's calls with N HTTP threads and with one
 """
 import argparse, contextlib, itertools, json, pathlib, re, statistics, subprocess, sys, time
 
@@ -35,9 +36,9 @@ def build_race():
 
 
 @contextlib.contextmanager
-def running(program, service, partitions=1, embeds=False):
+def running(program, service, partitions=1, embeds=False, leader_settings=""):
     settings = f'profile = "lan"\n[service.{service}]\nreplication = "leader-follower"\npartitions = {partitions}'
-    with Cluster(program, settings, redis=service == "kv", node_settings={"a": "priority = 2"} if partitions == 1 else {}) as cluster:
+    with Cluster(program, settings, redis=service == "kv", node_settings={"a": "priority = 2\n" + leader_settings} if partitions == 1 else {}) as cluster:
         cluster.start("bc" if embeds else "abc")
         if embeds:
             cluster.processes["a"] = subprocess.Popen([program, "embed", cluster.config, "a", str(options.seconds)], text=True,
@@ -164,6 +165,31 @@ def compare_with_kv(stack):
         print_rounds(lambda: compared(name + ", per second", *(redis_rate(cluster, *load) for cluster in clusters)))
 
 
+def cpu_us_per_call(cluster):
+    """Returns the CPU time of the leader's busiest thread, of the leader, and of all nodes, for one call of 192 clients."""
+    def sample():
+        calls = re.search(r'requests_total\{outcome="done".*"counter.Add"\} (\S+)', cluster.get("a", "/metrics"))[1]
+        return float(calls), {(node, task.name): int((task / "schedstat").read_text().split()[0])
+                              for node, process in cluster.processes.items() for task in pathlib.Path(f"/proc/{process.pid}/task").iterdir()}
+
+    calls_before, before = sample()
+    wrk(cluster, "/api/v1/services/counter/counter/KEY/Add", AMOUNT, 192, 1000)
+    calls, after = sample()
+    spent = {thread: (ns - before.get(thread, 0)) / 1000 / (calls - calls_before) for thread, ns in after.items()}
+    leader = [us for (node, _), us in spent.items() if node == "a"]
+    return max(leader), sum(leader), sum(spent.values())
+
+
+def compare_http_threads(stack):
+    clusters = [stack.enter_context(running(options.build / "bin/counter", "counter", leader_settings=f"http_threads = {count}"))
+                for count in (options.http_threads, 1)]
+    for cluster in clusters:
+        wait_for_leaders(cluster)
+    names = "the busiest thread, us per call", "the leader, us per call", "all nodes, us per call"
+    print(f'{options.http_threads} HTTP threads, and "the other" with one')
+    print_rounds(lambda: {name: value for each in zip(names, *map(cpu_us_per_call, clusters)) for name, value in compared(*each).items()})
+
+
 def print_rounds(measure):
     """Prints the median and the range of each figure that `measure` returns."""
     rounds = [measure() for _ in range(options.rounds)]
@@ -206,6 +232,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(usage=__doc__)
     for name in "build", "--plot", "--restate", "--kv":
         parser.add_argument(name, type=lambda text: pathlib.Path(text).resolve())
+    parser.add_argument("--http-threads", type=int)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2)
     parser.add_argument("--no-build", action="store_true")
@@ -213,6 +240,8 @@ if __name__ == "__main__":
     with contextlib.ExitStack() as exits:
         if options.kv:
             compare_with_kv(exits)
+        elif options.http_threads:
+            compare_http_threads(exits)
         elif options.plot:
             plot(build_race())
         else:

@@ -512,7 +512,8 @@ def write_configuration(options, directory, partitions=1):
         for node, number in NODES.items():
             file.write(f'[[node]]\nname = "{node}"\naddress = "127.0.0.1:{ADDRESS + number}"\n'
                        f'admin = "127.0.0.1:{ADMIN + number}"\nredis = "127.0.0.1:{REDIS + number}"\n'
-                       f'data = "data/{node}"\ntls = "certs/{node}"\nmemory_max = "{LIMIT_MIB}MiB"\n')
+                       f'data = "data/{node}"\ntls = "certs/{node}"\nmemory_max = "{LIMIT_MIB}MiB"\n'
+                       + (f"http_threads = {options.http_threads}\n" if options.http_threads else ""))
 
 
 def run_case(cluster, name):
@@ -531,6 +532,7 @@ parser.add_argument("build", type=os.path.abspath)
 parser.add_argument("cases", nargs="*", metavar="CASE", help="one of: " + ", ".join(CASES))
 parser.add_argument("--replication", default="leader-follower",
                     choices=["leader-follower", "leader-leader", "leaderless"])
+parser.add_argument("--http-threads", type=int, metavar="N", help="the key http_threads of each node")
 arguments = parser.parse_args()
 for unknown in set(arguments.cases) - set(CASES):
     parser.error(f"there is no case {unknown}; see --help")

@@ -232,6 +232,12 @@ void telemetry::record_event(std::string_view kind, std::string_view text) {
 
 namespace {
 
+/// Returns true for the audit line of a GET. Such lines stay in the audit trail. As events, the
+/// dashboard's own requests would displace the operators' changes.
+bool is_audit_line_of_read(std::string_view line) {
+  return line.substr(std::min(line.find(" action="), line.size())).starts_with(" action=GET ");
+}
+
 class recording_sink final : public log_sink {
  public:
   recording_sink(std::shared_ptr<log_sink> next, std::shared_ptr<telemetry> recorder)
@@ -245,7 +251,7 @@ class recording_sink final : public log_sink {
       return found == fields.end() ? std::string{} : found->value;
     };
     if (const auto kind = field("event"); !kind.empty()) {
-      recorder_->record_event(kind, text);
+      if (kind != "audit" || !is_audit_line_of_read(text)) recorder_->record_event(kind, text);
     } else if (level == severity::event) {
       recorder_->record_event("other", text);
     } else if (text == "child_restarts") {

@@ -124,7 +124,11 @@ class Scenario:
         self.log_in("operate", "c")
         self.check_hostile_texts()
         self.check_inspection()
-        self.shows("#tree", "relay kv")
+        events = self.send("operate", "/api/v1/cluster")[1]
+        assert "action=POST " in events and "action=GET " not in events
+        assert not self.exists("#tree-details[open]")
+        self.page.run("document.querySelector('#tree-details summary').click()")
+        self.shows("#tree-details[open] #tree", "relay kv")
         self.save("operator")
         self.page.emulate(360, 3600, "dark")
         wait_for("the page to fit a phone", lambda: self.page.run("return document.documentElement.scrollWidth <= 360"))

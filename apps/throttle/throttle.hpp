@@ -3,7 +3,7 @@
 /// worker on any node acquires a permit before each call.
 ///
 /// The limiter is a singleton, because a limiter on each node would multiply the rate. An entity
-/// would write to the log for each permit, and cannot make a request wait.
+/// would write to the log for each permit, although no permit must survive a failover.
 
 #include <understudy/app.hpp>
 

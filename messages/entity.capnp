@@ -60,6 +60,7 @@ struct StoredMessage {
   backoffMillisMin @32 :UInt32;  # For an effect: see send_options::backoff.
   backoffMillisMax @33 :UInt32;
   retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
+  errorCode @35 :Text;       # For answer.rejection: see rejected::code().
 
   enum Purpose {
     work @0;                 # For a handler of the program.
@@ -138,6 +139,7 @@ struct Flow {
   isCancelled @10 :Bool;     # True if the failure has come from outside the step.
   isInterrupted @11 :Bool;   # True while the failed step's own work has given no cause for the failure.
   firstPartition @12 :UInt32;  # Where the flow has started. A restore may have moved it since.
+  errorCode @13 :Text;       # The code that belongs to `reason`. See rejected::code().
 
   struct Step {
     enum Status { running @0; done @1; failed @2; undoing @3; undone @4; notUndone @5; }
@@ -209,6 +211,7 @@ struct LateReply {
     reply @3 :Data;          # A Cap'n Proto stream message.
     cancelled @4 :Text;      # Why the request has ended without a reply.
   }
+  errorCode @5 :Text;        # With `cancelled`: the code with which the request's flow has failed.
 }
 
 struct OutboxRequest {
@@ -238,6 +241,7 @@ struct OutboxRequest {
       replyType @17 :UInt64;
       mayHaveActed @26 :Bool;  # With `failure`: true if this attempt may have acted nevertheless.
       deliversAnswer @28 :Bool;  # Also handles the answer, if no other message precedes it.
+      errorCode @29 :Text;   # With `failure`: see rejected::code().
     }
     barrier @13 :Void;       # Writes a log entry, so that the batch waits for the write quorum.
     listDeadLetters @14 :Text;  # Lists the dead letters with a higher id than this text.
@@ -292,6 +296,7 @@ struct ActorReply {
     internalError @3 :Text;  # The handler threw another exception, and may have had an effect.
     forbidden @4 :Text;      # Like `rejection`, but the handler threw `forbidden`.
   }
+  errorCode @5 :Text;        # With `rejection` and `forbidden`: see rejected::code().
 }
 
 struct RunningEffects {

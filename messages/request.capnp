@@ -175,7 +175,9 @@ struct Reply {
   reason @2 :Reason;
   text @3 :Text;
   leader @4 :UInt64;         # If the outcome is `redirected`: the node to retry at.
-  body @5 :Data;  # If the outcome is `done`: the reply as a serialized Cap'n Proto message.
+  body @5 :Data;
+  # If the outcome is `done`: the reply as a serialized Cap'n Proto message. If the outcome is
+  # `rejected`: the handler's rejected::code(), which thus takes no room in other replies.
   etag @6 :UInt64;
   # If the outcome is `done` and the request had ifMatch: the new digest of the changed records. 0
   # if unknown.

@@ -38,5 +38,5 @@ struct SingletonReply {
   outcome @3 :SingletonOutcome;
   reason @4 :Request.Reason;
   text @5 :Text;
-  body @6 :Data;  # If the outcome is `done`: the reply as a serialized Cap'n Proto message.
+  body @6 :Data;               # See Request.Reply.body.
 }

@@ -48,9 +48,10 @@ void actor_host::run_handler(std::uint64_t type, capnp::AnyPointer::Reader body,
   if (handler == nullptr)
     return respond({outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                     receiver_.name + " on " + node().name + " has no handler for the request"});
-  const auto complete = [respond](bool is_done, std::string content) {
+  const auto complete = [respond](bool is_done, std::string content, std::string code) {
     if (is_done) return respond({.kind = outcome_kind::done, .reply = std::move(content)});
-    respond({outcome_kind::rejected, message::Reason::FAILED, cut_rejection_text(content)});
+    respond(call_outcome::rejected(message::Reason::FAILED, cut_rejection_text(content),
+                                   std::move(code)));
   };
   small_message_builder reply;
   invocation run{
@@ -61,14 +62,15 @@ void actor_host::run_handler(std::uint64_t type, capnp::AnyPointer::Reader body,
   try {
     require_known_fields(handler->request, body);
     budget.run([&] { handler->run(run); });
-    if (run.complete) complete(true, to_bytes(reply));
+    if (run.complete) complete(true, to_bytes(reply), {});
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
                                               handler->request, body);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // Unlike an entity, the object keeps what a stopped handler has changed.
-    respond({is_bug || budget.has_stopped() ? outcome_kind::unknown : outcome_kind::rejected,
-             cause.reason, cause.text});
+    respond(is_bug || budget.has_stopped()
+                ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
+                : call_outcome::rejected(cause.reason, cause.text, cause.code));
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
   }
 }

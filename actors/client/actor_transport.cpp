@@ -74,11 +74,13 @@ void check_service_name(const node_context& node, const std::string& name) {
 
 /// Removes the end user from `options`, and returns that user. Requests with different options
 /// cannot share a batch, so the caller travels in the Invoke, and separates the idempotency keys.
+/// A key gets the scope that it has over HTTP without a login, so a retry may take either way.
 /// Throws `rejected` if the end user is invalid.
 principal take_caller(submit_options& options) {
-  if (!options.on_behalf_of) return {};
-  auto caller = *std::exchange(options.on_behalf_of, std::nullopt);
-  if (const auto problem = validate_principal(caller); !problem.empty()) throw rejected{problem};
+  if (options.on_behalf_of)
+    if (const auto problem = validate_principal(*options.on_behalf_of); !problem.empty())
+      throw rejected{problem};
+  auto caller = std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
   if (auto& key = options.idempotency_key; key != 0)
     key = idempotency_key_of({}, caller.name, std::to_string(key));
   return caller;
@@ -103,18 +105,19 @@ std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& req
   return make_invoke(parts);
 }
 
-/// Makes `call`, for a handler with a responder, wait for the reply until the request timeout.
+/// Makes `call`, for a handler with a responder, wait for the reply until its timeout.
 void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
                       const std::string& resumed) {
+  const auto timeout =
+      call.options.timeout.count() > 0 ? call.options.timeout : host.node().timing.request_timeout;
   const late_reply late{host.node(), service, call, resumed};
   call.callback = [&host, late, callback = std::move(call.callback),
-                   deadline = host.now() + host.node().timing.request_timeout](call_outcome first) {
+                   deadline = host.now() + timeout](call_outcome first) {
     const auto result = late.unwrap(std::move(first));
     if (result.kind != outcome_kind::accepted) return callback(result);
     // The timer ends the wait even if the hub or the gateway has stopped.
-    const auto has_ended = std::make_shared<bool>(false);
-    const auto finish = [callback, has_ended](call_outcome last) {
-      if (!std::exchange(*has_ended, true)) callback(std::move(last));
+    const auto finish = [pending = std::make_shared<outcome_handler>(callback)](call_outcome last) {
+      if (*pending) std::exchange(*pending, nullptr)(std::move(last));
     };
     host.after(std::max<duration>(deadline - host.now(), {}), [finish, result] { finish(result); });
     const auto on_end = [finish, waiter = host.address()](const call_outcome& last) {
@@ -161,6 +164,8 @@ void actor_transport::route(detail::call_request request,
       (request.to.receiver_class == nullptr ||
        locate_receiver(host_.node(), request.to).service == nullptr))
     throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
+  const auto timeout = request.options.timeout;
+  detail::check_timeout(timeout);
   const auto caller = take_caller(request.options);
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
@@ -169,11 +174,12 @@ void actor_transport::route(detail::call_request request,
   }
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.info->is_singleton)
-    return gateways_->submit(to.info->name, {type, request.body, std::move(callback), {}, type});
+    return gateways_->submit(to.info->name,
+                             {type, request.body, std::move(callback), {.timeout = timeout}, type});
   if (to.service == nullptr)
     return post_when_running(host_, actor_proxy_key(),
                              call_actor{request.to.key, to.info->name, type, request.body,
-                                        deliver_in(host_, std::move(callback))});
+                                        deliver_in(host_, std::move(callback)), timeout});
   const auto* handler = to.info->find(type);
   if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
   execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),

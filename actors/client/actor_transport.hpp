@@ -22,6 +22,7 @@ struct call_actor {
   std::uint64_t type = 0;
   std::shared_ptr<capnp::MessageBuilder> body;
   std::function<void(call_outcome)> callback;  ///< Runs in the actor proxy's context.
+  std::chrono::milliseconds timeout = {};      ///< See submit_options::timeout.
 };
 
 inline actor_key actor_proxy_key() {

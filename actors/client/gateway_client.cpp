@@ -1,5 +1,6 @@
 #include "actors/client/gateway_client.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace understudy {
@@ -39,7 +40,7 @@ outcome_handler deliver_in(node_actor& host, outcome_handler handler) {
 void gateway_client::submit(const std::string& name, execute_request request) {
   auto& waiting = queues_[name];
   if (waiting.requests.empty()) {
-    waiting.deadline = host_.now() + host_.node().timing.request_timeout;
+    waiting.since = host_.now();
     host_.defer([this, name] { flush(name); });
   }
   // Each actor has a flow of its own, so that one actor's backlog does not hold up another actor.
@@ -49,20 +50,27 @@ void gateway_client::submit(const std::string& name, execute_request request) {
 }
 
 void gateway_client::flush(const std::string& name) {
-  const auto receiver = host_.node().registry->find(gateway_key(name));
-  if (!receiver && host_.now() < queues_.at(name).deadline)
-    return host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
-  auto requests = std::move(queues_.extract(name).mapped().requests);
-  for (auto& each : requests)
-    if (receiver) {
-      each.callback = deliver_in(host_, std::move(each.callback));
-    } else {
-      count_request(host_.node(), name, each.counted_as, request_result::unavailable);
-      each.callback(
-          {outcome_kind::rejected, message::Reason::UNREACHABLE,
-           "no service or singleton named " + name + " is running on " + host_.node().name});
-    }
-  if (receiver) post(receiver, execute_batch{std::move(requests)});
+  auto& waiting = queues_.at(name);
+  if (const auto receiver = host_.node().registry->find(gateway_key(name))) {
+    for (auto& each : waiting.requests) each.callback = deliver_in(host_, std::move(each.callback));
+    return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests)});
+  }
+  const auto late = std::ranges::stable_partition(waiting.requests, [&](const auto& each) {
+    return host_.now() - waiting.since <
+           detail::shortened_timeout(host_.node().timing.request_timeout, each.options.timeout);
+  });
+  const std::vector<execute_request> expired{late.begin(), late.end()};
+  waiting.requests.erase(late.begin(), late.end());
+  if (waiting.requests.empty())
+    queues_.erase(name);
+  else
+    host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
+  for (const auto& each : expired) {
+    count_request(host_.node(), name, each.counted_as, request_result::unavailable);
+    each.callback(
+        {outcome_kind::rejected, message::Reason::UNREACHABLE,
+         "no service or singleton named " + name + " is running on " + host_.node().name});
+  }
 }
 
 }  // namespace understudy

@@ -27,8 +27,8 @@ class gateway_client {
   explicit gateway_client(node_actor& host) : host_(host) {}
 
   /// Submits `request` to the service or singleton `name`. Consecutive requests with equal options
-  /// execute in order if they address one partition. Waits up to the request timeout for a gateway
-  /// that is not running.
+  /// execute in order if they address one partition. Waits up to the request's timeout for a
+  /// gateway that is not running.
   void submit(const std::string& name, execute_request request);
   /// Lets no other request run between the two requests that were just submitted to `name`.
   void join_last_two(const std::string& name) {
@@ -38,7 +38,7 @@ class gateway_client {
  private:
   struct queue {
     std::vector<execute_request> requests;
-    time_point deadline;
+    time_point since;  ///< When the first request was queued.
   };
 
   void flush(const std::string& name);

@@ -17,7 +17,8 @@ call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
     return {.kind = outcome_kind::cancelled,
             .text = std::string{"the request was executed, but has ended without a reply: "} +
                     late->getCancelled().cStr(),
-            .index = index};
+            .index = index,
+            .code = late->getErrorCode()};
   if (late->isOpen()) return call_outcome::accepted(late->getId().cStr());
   return {outcome_kind::unknown, message::Reason::NONE,
           std::string{"this caller has no request with the id "} + late->getId().cStr() +

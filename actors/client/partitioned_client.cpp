@@ -297,6 +297,7 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
   scatter.worst_outcome = result.kind;
   scatter.reason = result.reason;
   scatter.text = group_name(options_.service, {partition, partitions_}) + ": " + result.text;
+  scatter.code = result.code();
 }
 
 void partitioned_client::finish_scatter(request_sequence sequence, scatter_request scatter) {
@@ -314,7 +315,7 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
     combined = {.kind = *scatter.worst_outcome,
                 .reason = scatter.reason,
                 .text = scatter.text,
-                .reply = {}};
+                .reply = scatter.code};
     if (scatter.succeeded > 0) {
       combined.kind = outcome_kind::unknown;
       combined.text = std::to_string(scatter.succeeded) + " of " + std::to_string(partitions_) +

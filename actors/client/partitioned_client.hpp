@@ -133,6 +133,7 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
     std::optional<outcome_kind> worst_outcome;
     message::Reason reason = message::Reason::NONE;
     std::string text;
+    std::string code;
     /// The highest staleness of any reply, or nullopt if any staleness is unknown.
     std::optional<duration> age = duration{0};
   };

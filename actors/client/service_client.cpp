@@ -154,13 +154,15 @@ request_sequence service_client::submit(
   batch.read_only_by_level = batch.read_only && !batch_options.read_only;
   batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
   batch.route = choose_route(batch, words_hint * sizeof(capnp::word));
+  batch.timeout = detail::shortened_timeout(options_.timeout, batch_options.timeout);
   const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),
                             .timestamp = session_.timestamp_now(),
-                            .timeout = options_.timeout,
+                            .timeout = batch.timeout,
                             .default_acknowledge = options_.acknowledge};
   batch.encoded = encode_batch(channel_.make_envelope(/*overtakes=*/true), batch, header,
                                batch_options, fill, words_hint);
-  batch.deadline = channel_.now() + options_.timeout + transfer_time(batch.encoded.size());
+  batch.deadline = channel_.now() + batch.timeout + transfer_time(batch.encoded.size());
+  schedule_early_timeout(batch);
   send(batches_.add(std::move(batch)));
   if (!tick_scheduled_) {
     watch_leader();
@@ -370,8 +372,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
 void service_client::complete(pending_batch& batch, request_sequence request,
                               const outcome& result) {
   // The failures of an impatient client say nothing about the cluster.
-  if (options_.timeout >= channel_.node().timing.request_timeout ||
-      result.kind == outcome_kind::done)
+  if (batch.timeout >= channel_.node().timing.request_timeout || result.kind == outcome_kind::done)
     report_outcome(channel_.node(), group_, batch, result);
   batches_.complete(batch, request);
   on_outcome_(request, result);
@@ -384,13 +385,29 @@ void service_client::complete_remaining(pending_batch& batch, const outcome& res
 
 // -- Retries and timeouts
 
+duration service_client::tick_interval() const {
+  return std::clamp<duration>(channel_.node().timing.election_timeout_min / 2, 10ms, 500ms);
+}
+
 void service_client::schedule_tick() {
   tick_scheduled_ = true;
-  const auto& node = channel_.node();
-  const duration interval = std::clamp<duration>(node.timing.election_timeout_min / 2, 10ms, 500ms);
-  node.ports.clock->after(interval, host_, task{[weak = weak_from_this()] {
-                            if (auto self = weak.lock()) self->tick();
-                          }});
+  channel_.node().ports.clock->after(tick_interval(), host_, task{[weak = weak_from_this()] {
+                                       if (auto self = weak.lock()) self->tick();
+                                     }});
+}
+
+/// The ticks are too coarse for a call's own timeout, which may be shorter than one tick. Such a
+/// batch gets a timer once its deadline is less than a tick away.
+void service_client::schedule_early_timeout(const pending_batch& batch) {
+  if (batch.timeout == options_.timeout || batch.is_complete()) return;
+  const auto rest = batch.deadline - channel_.now();
+  if (rest <= 0ms || rest >= tick_interval()) return;
+  channel_.node().ports.clock->after(rest, host_,
+                                     task{[weak = weak_from_this(), first = batch.first()] {
+                                       if (const auto self = weak.lock())
+                                         if (auto* due = self->batches_.find(first))
+                                           self->time_out(*due);
+                                     }});
 }
 
 void service_client::tick() {
@@ -402,6 +419,7 @@ void service_client::tick() {
   // The loop uses an index, because an outcome callback may add batches.
   for (std::size_t i = 0; i < batches_.size(); ++i) {
     auto& batch = batches_[i];
+    schedule_early_timeout(batch);
     if (now >= batch.deadline)
       time_out(batch);
     else if (routing && routing->unavailable && (batch.read_only || !batch.attempts.any_in_doubt()))
@@ -444,8 +462,7 @@ void service_client::time_out(pending_batch& batch) {
 
 /// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
 std::string service_client::describe_timeout(const pending_batch& batch) const {
-  auto text =
-      std::to_string((options_.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
+  auto text = std::to_string((batch.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
   if (batch.attempts.is_poison())
     text += "; " + std::to_string(attempt_history::leader_crashes_max) +
             " nodes failed while holding the request, so it was not sent to another node";

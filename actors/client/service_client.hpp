@@ -128,7 +128,9 @@ class service_client : public std::enable_shared_from_this<service_client> {
   void complete_remaining(pending_batch& batch, const outcome& result);
 
   // Retries and timeouts
+  duration tick_interval() const;
   void schedule_tick();
+  void schedule_early_timeout(const pending_batch& batch);
   void tick();
   void time_out(pending_batch& batch);
   std::string describe_timeout(const pending_batch& batch) const;

@@ -74,7 +74,7 @@ class actor_proxy final : public node_actor {
     if (unsent_.size() + pending_asks() >= actor_calls_pending_max)
       return call.callback({outcome_kind::rejected, message::Reason::OVERLOADED,
                             "too many calls to actors are waiting for a reply"});
-    try_send({call, now() + node().timing.request_timeout});
+    try_send({call, now() + timeout_of(call)});
   }
 
   void try_send(const unsent_call& next) {
@@ -82,7 +82,7 @@ class actor_proxy final : public node_actor {
     if (now() >= next.deadline)
       return next.call.callback(
           {outcome_kind::rejected, message::Reason::UNREACHABLE,
-           "node " + next.call.node + " was unreachable for " + timeout_text()});
+           "node " + next.call.node + " was unreachable for " + timeout_text(next.call)});
     if (!is_alive(to)) return postpone(next);
     const auto fill = [&](message::ActorRequest::Builder request) {
       request.setStart(start_);
@@ -118,9 +118,11 @@ class actor_proxy final : public node_actor {
     if (reply.isReply())
       return {.kind = outcome_kind::done, .reply = std::string{text_of(reply.getReply())}};
     if (reply.isRejection())
-      return {outcome_kind::rejected, message::Reason::FAILED, reply.getRejection()};
+      return call_outcome::rejected(message::Reason::FAILED, reply.getRejection(),
+                                    reply.getErrorCode());
     if (reply.isForbidden())
-      return {outcome_kind::rejected, message::Reason::FORBIDDEN, reply.getForbidden()};
+      return call_outcome::rejected(message::Reason::FORBIDDEN, reply.getForbidden(),
+                                    reply.getErrorCode());
     if (reply.isInternalError())
       return {outcome_kind::unknown, message::Reason::INTERNAL_ERROR, reply.getInternalError()};
     return {outcome_kind::rejected, message::Reason::UNREACHABLE, reply.getUndelivered()};
@@ -131,11 +133,14 @@ class actor_proxy final : public node_actor {
       return {outcome_kind::rejected, message::Reason::OVERLOADED,
               "the request is too large, or the link to its node is full"};
     return {outcome_kind::unknown, message::Reason::TIMED_OUT,
-            call.actor + " on " + call.node + " did not reply within " + timeout_text()};
+            call.actor + " on " + call.node + " did not reply within " + timeout_text(call)};
   }
 
-  std::string timeout_text() const {
-    return std::to_string(node().timing.request_timeout.count()) + " ms";
+  std::chrono::milliseconds timeout_of(const call_actor& call) const {
+    return detail::shortened_timeout(node().timing.request_timeout, call.timeout);
+  }
+  std::string timeout_text(const call_actor& call) const {
+    return std::to_string(timeout_of(call).count()) + " ms";
   }
 
   // -- The receiver's side
@@ -181,10 +186,11 @@ actor_key plain_actor_key(const std::string& name) {
 }
 
 void reply_to_actor_request(const node_context& node, const frame& request, actor_reply_kind kind,
-                            std::string_view content) {
+                            std::string_view content, const std::string& code) {
   const auto to = request.head().from;
   (void)node.send(to.node, make_frame<message::ActorReply>(
                                {0, {node.id, actor_proxy_key()}, to.actor, {}}, [&](auto reply) {
+                                 if (!code.empty()) reply.setErrorCode(code);
                                  switch (kind) {
                                    case actor_reply_kind::reply:
                                      return reply.setReply(data_of(content));

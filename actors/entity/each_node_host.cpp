@@ -39,7 +39,7 @@ class each_node_host final : public actor_host {
                 [context = shared_node(), f](const call_outcome& result) {
                   reply_to_actor_request(
                       *context, f, reply_kind_of(result),
-                      result.kind == outcome_kind::done ? result.reply : result.text);
+                      result.kind == outcome_kind::done ? result.reply : result.text, result.code);
                 });
   }
 

@@ -70,6 +70,7 @@ struct effect_runner::attempt {
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
+  std::string error_code = {};  ///< See rejected::code().
 
   void run(const entity_host& host, work_id work) try {
     const stored_message pending{record};
@@ -87,6 +88,7 @@ struct effect_runner::attempt {
                       "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
     conclude(result_kind::done, to_bytes(reply));
   } catch (const rejected& e) {
+    error_code = e.code();
     conclude(result_kind::rejected, e.what());
   } catch (const retry_after& e) {
     requested_delay = e.delay;
@@ -280,6 +282,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
         result.setDeliversAnswer(!std::exchange(ended->defers_answer, true));
         result.setMayHaveActed(ended->may_have_acted);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
+        if (!ended->error_code.empty()) result.setErrorCode(ended->error_code);
         if (ended->result != attempt::result_kind::done)
           return result.setFailure(ended->content.substr(0, 4096));
         result.setReply(data_of(ended->content));

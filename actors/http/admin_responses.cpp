@@ -1,5 +1,7 @@
 #include "actors/http/admin_responses.hpp"
 
+#include "runtime/service/outcome.hpp"
+
 #include <capnp/schema.h>
 
 #include <algorithm>
@@ -14,19 +16,6 @@ std::string name_of(message::Reason reason) {
   auto index = static_cast<unsigned>(reason);
   return index < enumerants.size() ? enumerants[index].getProto().getName().cStr()
                                    : std::to_string(index);
-}
-
-int http_status_of(message::Reason reason) {
-  switch (reason) {
-    case message::Reason::FAILED: return 422;
-    case message::Reason::FORBIDDEN: return 403;
-    case message::Reason::INTERNAL_ERROR: return 500;
-    case message::Reason::MALFORMED:
-    case message::Reason::NOT_READ_ONLY: return 400;
-    case message::Reason::PRECONDITION_FAILED: return 412;
-    case message::Reason::OUT_OF_MEMORY: return 507;
-    default: return 503;
-  }
 }
 
 }  // namespace
@@ -47,14 +36,16 @@ http_response conflict_response(std::string_view text) {
   return http_failure(409, "rejected", "rejected", text);
 }
 
-http_response rejected_response(message::Reason reason, std::string_view text) {
-  return http_failure(http_status_of(reason), "rejected", name_of(reason), text);
+http_response rejected_response(message::Reason reason, std::string_view text,
+                                const std::string& code) {
+  return http_failure(http_status_of(outcome_kind::rejected, reason), "rejected", name_of(reason),
+                      text, code);
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
-  if (reason == message::Reason::INTERNAL_ERROR)
-    return http_failure(http_status_of(reason), "unknown", name_of(reason), text);
-  return http_failure(504, "unknown", "timedOut", text);
+  const bool is_bug = reason == message::Reason::INTERNAL_ERROR;
+  return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
+                      is_bug ? name_of(reason) : "timedOut", text);
 }
 
 }  // namespace understudy

@@ -38,10 +38,9 @@ inline constexpr int http_misdirected_request = 421;
 
 /// Builds the response with status 409 to an operator's request that the cluster's rules refuse.
 http_response conflict_response(std::string_view text);
-/// Builds the response to a rejected request. Status 503 is reserved for temporary unavailability,
-/// because 503 makes load balancers remove the node and clients retry. A rejection by the service's
-/// own handler gives status 422 or 403, and a bug in the handler gives status 500.
-http_response rejected_response(message::Reason reason, std::string_view text);
+/// Builds the response to a rejected request. See http_status_of() and rejected::code().
+http_response rejected_response(message::Reason reason, std::string_view text,
+                                const std::string& code = {});
 /// Builds the response for a request that may or may not have been executed. The status is 500
 /// after a bug in the handler, and otherwise 504.
 http_response unknown_response(std::string_view text,

@@ -39,8 +39,8 @@ struct ServiceList {         # The response to GET /api/v1/services.
 }
 
 struct AcceptedRequest {     # The response with status 202 to a request that an entity keeps open.
-  outcome @0 :Text;          # Always "accepted".
-  id @1 :Text;
+  outcome @0 :Text = "";     # Always "accepted". A default makes a field required in OpenAPI.
+  id @1 :Text = "";
 }
 
 struct LeaderTransferRequest {  # The body of POST /api/v1/leaders/SERVICE.

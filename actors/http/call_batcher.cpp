@@ -50,13 +50,14 @@ std::size_t json_reply_bytes_max(const node_context& node) {
 }
 
 http_response cancelled_response(int status, const call_outcome& outcome) {
-  return http_failure(status, "cancelled", "cancelled", outcome.text);
+  return http_failure(status, "cancelled", "cancelled", outcome.text, outcome.code);
 }
 
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
                           std::size_t bytes_max) {
   switch (outcome.kind) {
-    case outcome_kind::rejected: return rejected_response(outcome.reason, outcome.text);
+    case outcome_kind::rejected:
+      return rejected_response(outcome.reason, outcome.text, outcome.code);
     case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
     case outcome_kind::cancelled: return cancelled_response(410, outcome);
     case outcome_kind::accepted:  // batch::on_outcome() has waited instead.

@@ -97,7 +97,7 @@ class event_stream final : public subscription {
     return !page.encoding_error.empty();
   }
   void end(const call_outcome& rejection) override {
-    const auto response = rejected_response(rejection.reason, rejection.text);
+    const auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
     if (!has_started_) return reply_.send(response);
     (void)reply_.write("event: rejected\ndata: " + response.body + "\n\n");
   }
@@ -149,7 +149,6 @@ class event_stream final : public subscription {
 /// Reads the parameters and headers that only a query or a handler with a responder has. Throws
 /// `rejected` for invalid input.
 void read_request_options(entity_target& target, const http_request& request) {
-  constexpr std::chrono::seconds wait_max{300};
   if (target.handler == nullptr) {
     for (const std::string each : {"id", "request", "cursor"})
       if (request.query.contains(each))
@@ -181,7 +180,7 @@ void read_request_options(entity_target& target, const http_request& request) {
   const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
   if (std::uint32_t seconds = 0;
       std::from_chars(number.data(), number.data() + number.size(), seconds).ec == std::errc{})
-    target.wait = std::min(std::chrono::seconds{seconds}, wait_max);
+    target.wait = std::min(std::chrono::seconds{seconds}, detail::call_timeout_max);
 }
 
 void write_entity_type(message::ServiceList::Entity::Builder out,

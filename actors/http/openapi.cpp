@@ -47,7 +47,7 @@ constexpr std::string_view openapi_frame = R"json({
       "404": {"description": "The entity, or the reply to an accepted request, does not exist."},
       "412": {"description": "The records do not match If-Match. Nothing has changed."},
       "413": {"description": "The body exceeds 1 MiB."},
-      "422": {"description": "The handler has rejected the request. Nothing has changed."},
+      "422": {"description": "The handler has rejected the request, perhaps with a `code` of its own. Nothing has changed."},
       "500": {"description": "The handler has a bug."},
       "503": {"description": "The request was not executed. Retry it, on any node."},
       "504": {"description": "The outcome is unknown. Retry the request under the same Idempotency-Key."},

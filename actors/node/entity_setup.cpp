@@ -71,6 +71,32 @@ void validate_send_targets(const detail::receiver_info& sender,
           ">(); if the send is in an unused class, give that class its own state struct"};
 }
 
+/// Throws if `entity` sets a timer or uses a table that it does not list. The compiler cannot tell,
+/// because timer() and rows() know only the state type. Like validate_send_targets(), this check
+/// therefore judges all classes with that state type together.
+void validate_lists(const detail::receiver_info& entity,
+                    const std::vector<detail::receiver_info>& all,
+                    const std::set<std::string>& added) {
+  if (entity.usage == nullptr || !std::ranges::includes(added, entity.usage->classes)) return;
+  const auto require = [&](const char* function, capnp::StructSchema type, const char* list,
+                           auto is_listed) {
+    for (const auto& each : all)
+      if (each.usage == entity.usage && is_listed(each)) return;
+    const std::string name = type.getShortDisplayName().cStr();
+    throw std::invalid_argument{
+        "the entity type " + entity.name + ", or a class with the same state struct, calls " +
+        function + "<" + name + ">(), but does not list " + name + " in `" + list +
+        "`; if the call is in an unused class, give that class its own state struct"};
+  };
+  for (const auto type : entity.usage->timers)
+    require("timer", type, "messages",
+            [type](const auto& each) { return each.find(type.getProto().getId()) != nullptr; });
+  for (const auto type : entity.usage->rows)
+    require("rows", type, "tables", [type](const auto& each) {
+      return std::ranges::count(each.tables, type, &detail::table_info::row) > 0;
+    });
+}
+
 /// Returns the hash by which the watch hub knows the changed record, or nullopt if no watch reads
 /// the record. Each change of a row comes with a change of its entity's summary.
 std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
@@ -225,7 +251,10 @@ void validate_entities(const app& application, const cluster_config& config) {
       throw std::invalid_argument{
           "the class " + detail::class_name(each.class_id) +
           " is registered twice, so a ref to it would be ambiguous: derive a second class"};
-  for (const auto& each : all) validate_send_targets(each, classes);
+  for (const auto& each : all) {
+    validate_send_targets(each, classes);
+    validate_lists(each, all, classes);
+  }
 }
 
 app attach_entities(const app& application, const cluster_config& config,

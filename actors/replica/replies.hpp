@@ -20,7 +20,7 @@ struct request_reply {
   message::Outcome outcome = message::Outcome::DONE;
   message::Reason reason = message::Reason::NONE;
   std::string text;
-  std::string body;
+  std::string body;  ///< See message::Reply::body.
   /// If not null, replaces `body` with a reply stored in a log entry or the session table. Must
   /// stay valid until the reply is encoded.
   const std::string* body_ref = nullptr;

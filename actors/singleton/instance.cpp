@@ -15,7 +15,8 @@ request_result result_of(call_outcome ended) {
   const auto kind = ended.kind == outcome_kind::done       ? SingletonOutcome::DONE
                     : ended.kind == outcome_kind::rejected ? SingletonOutcome::REJECTED
                                                            : SingletonOutcome::UNKNOWN;
-  return {kind, ended.reason, std::move(ended.text), std::move(ended.reply)};
+  return {kind, ended.reason, std::move(ended.text),
+          std::move(kind == SingletonOutcome::REJECTED ? ended.code : ended.reply)};
 }
 
 class instance_host final : public detail::actor_host {

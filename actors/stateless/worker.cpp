@@ -151,7 +151,8 @@ reply_cache::cached_reply stateless_worker::run_handler(message::Request::Reader
                                  batch_reply_bytes);
   });
   if (executed.error)
-    return rejected_reply(executed.error->reason, std::move(executed.error->text));
+    return {message::Outcome::REJECTED, executed.error->reason, std::move(executed.error->text),
+            std::move(executed.error->code)};
   return {message::Outcome::DONE, message::Reason::NONE, {}, std::move(executed.reply)};
 }
 

@@ -55,11 +55,11 @@ void actor_harness::advance(duration length) {
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
   started_calls_.push_back(result);
-  const auto respond = [this, result](bool is_done, const std::string& content) {
-    run_in_actor([result, is_done, content] {
-      result->complete(
-          is_done ? call_outcome{.kind = outcome_kind::done, .reply = content}
-                  : call_outcome{outcome_kind::rejected, message::Reason::FAILED, content});
+  const auto respond = [this, result](bool is_done, const std::string& content,
+                                      const std::string& code) {
+    run_in_actor([result, is_done, content, code] {
+      result->complete(is_done ? call_outcome{.kind = outcome_kind::done, .reply = content}
+                               : call_outcome::rejected(message::Reason::FAILED, content, code));
     });
   };
   const auto body = request.body ? request.body->getRoot<capnp::AnyPointer>().asReader()

@@ -162,8 +162,9 @@ class entity_harness::partition final : public entities::dispatch_environment {
             call.mapped()->complete(
                 result.isReply() ? call_outcome{.kind = outcome_kind::done,
                                                 .reply = std::string{text_of(result.getReply())}}
-                                 : call_outcome{outcome_kind::cancelled, message::Reason::NONE,
-                                                result.getRejection()});
+                                 : call_outcome{.kind = outcome_kind::cancelled,
+                                                .text = result.getRejection(),
+                                                .code = kept->getErrorCode()});
         });
       case section::dead: return describe_dead_letter(*stored_message{value});
       default: return;
@@ -240,32 +241,36 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (sent->getPurpose() == message::StoredMessage::Purpose::CANCELLATION)
       return cancel_at_probe(sent->getTicket());
     awaited_answers += sent->getWantsAnswer() ? 1u : 0u;
-    show_to_probe(*sent, [this, bytes](bool is_done, const std::string& content) {
-      const stored_message answered{bytes};
-      if (may_be_cancelled(*answered) && probed_requests_.erase(answered->getTicket()) == 0) return;
-      execute([&](entities::dispatcher&) {
-        if (!answered->getWantsAnswer())
-          return is_done ? void() : void(hidden.add_dead_letter(1, *answered, content));
-        --awaited_answers;
-        hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
-          is_done ? answer.getAnswer().setReply(data_of(content))
-                  : answer.getAnswer().setRejection(content);
-          answer.setReplyType(expected_reply_type(*answered));
+    show_to_probe(
+        *sent, [this, bytes](bool is_done, const std::string& content, const std::string& code) {
+          const stored_message answered{bytes};
+          if (may_be_cancelled(*answered) && probed_requests_.erase(answered->getTicket()) == 0)
+            return;
+          execute([&](entities::dispatcher&) {
+            if (!answered->getWantsAnswer())
+              return is_done ? void() : void(hidden.add_dead_letter(1, *answered, content));
+            --awaited_answers;
+            hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
+              is_done ? answer.getAnswer().setReply(data_of(content))
+                      : answer.getAnswer().setRejection(content);
+              answer.setErrorCode(code);
+              answer.setReplyType(expected_reply_type(*answered));
+            });
+          });
+          settle();
         });
-      });
-      settle();
-    });
   }
 
   void start_attempt(const std::string& name) {
     const stored_message pending{hidden.get(section::effect, name)};
     if (!pending.exists()) return;
     const auto respond = [this, name, type = expected_reply_type(*pending)](
-                             bool is_done, const std::string& content) {
+                             bool is_done, const std::string& content, const std::string& code) {
       capnp::MallocMessageBuilder request;
       auto result = request.initRoot<message::OutboxRequest>().initFinishEffect();
       result.setKey(data_of(name));
       is_done ? result.setReply(data_of(content)) : result.setFailure(content);
+      result.setErrorCode(code);
       result.setReplyType(type);
       execute([&](entities::dispatcher& handlers) { handlers.finish_effect(result); });
       settle();

@@ -13,12 +13,12 @@ probed_message::probed_message(capnp::StructSchema type, capnp::AnyPointer::Read
   body_.getRoot<capnp::AnyPointer>().set(body);
 }
 
-void probed_message::respond(bool is_done, const std::string& content) {
+void probed_message::respond(bool is_done, const std::string& content, const std::string& code) {
   if (!on_response_)
     throw std::logic_error{
         std::string{type_.getShortDisplayName().cStr()} +
         " already has a response; in a simulated cluster, respond inside probe::on()"};
-  std::exchange(on_response_, nullptr)(is_done, content);
+  std::exchange(on_response_, nullptr)(is_done, content, code);
 }
 
 void probe_state::receive(const message_ptr& received) {

@@ -17,8 +17,10 @@ namespace understudy::detail {
 /// One message that a probe has received.
 class probed_message {
  public:
-  /// Passes the response to the sender. `content` is the serialized reply or the rejection's text.
-  using response_handler = std::function<void(bool is_done, const std::string& content)>;
+  /// Passes the response to the sender. `content` is the serialized reply or the rejection's text,
+  /// and `code` is the rejection's code.
+  using response_handler =
+      std::function<void(bool is_done, const std::string& content, const std::string& code)>;
 
   probed_message(capnp::StructSchema type, capnp::AnyPointer::Reader body, std::string id,
                  response_handler on_response);
@@ -28,7 +30,7 @@ class probed_message {
   const std::string& id() const { return id_; }
   bool has_response() const { return !on_response_; }
   /// Throws std::logic_error if the message already has a response.
-  void respond(bool is_done, const std::string& content);
+  void respond(bool is_done, const std::string& content, const std::string& code = {});
   /// Discards the response handler, so that respond() throws.
   void close() { on_response_ = nullptr; }
 

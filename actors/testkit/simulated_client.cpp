@@ -124,10 +124,11 @@ void simulated_client::connect() {
   });
 }
 
-std::shared_ptr<detail::call_state> simulated_client::make_call() {
-  return std::make_shared<detail::call_state>([&host = node_](detail::call_state& awaited) {
+std::shared_ptr<detail::call_state> simulated_client::make_call(duration timeout) {
+  return std::make_shared<detail::call_state>([&host = node_,
+                                               timeout](detail::call_state& awaited) {
     // Only a paused node takes longer than the request timeout.
-    if (!host.run_until([&] { return awaited.is_complete(); }, std::chrono::minutes{1}))
+    if (!host.run_until([&] { return awaited.is_complete(); }, timeout + std::chrono::minutes{1}))
       throw std::runtime_error{"the call at " + host.name() + " has no outcome after one minute"};
   });
 }
@@ -151,7 +152,7 @@ void simulated_client::queue(call_list calls, std::function<void()> send) {
 }
 
 std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_request request) {
-  auto started = make_call();
+  auto started = make_call(std::max(request.options.timeout, {}));
   if (sim::is_inside_actor(node_))
     queue({started}, [this, started, request] { send_call(started, request); });
   else

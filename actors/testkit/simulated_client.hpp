@@ -99,7 +99,7 @@ class simulated_client final : public caller, private detail::call_transport {
   bool reject_if_down(const call_list& calls) const;
   void connect();
   /// Returns a pending call whose wait() advances the simulation.
-  std::shared_ptr<detail::call_state> make_call();
+  std::shared_ptr<detail::call_state> make_call(duration timeout = {});
   detail::call_transport& transport() override { return *this; }
   std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
   void start_watch(std::shared_ptr<detail::watch_state> watch) override;

@@ -81,15 +81,15 @@ partitioning first_service_partitioning(const app& application, std::uint32_t pa
 /// Runs one attempt of an effect on the probe `target`.
 void run_on_probe(detail::probe_state& target, const detail::handler_info& handler,
                   detail::invocation& run) {
-  std::optional<std::string> rejection;
+  std::optional<rejected> rejection;
   const auto attempt = std::make_shared<detail::probed_message>(
       handler.request, run.body, std::string{run.key},
-      [&](bool is_done, const std::string& content) {
+      [&](bool is_done, const std::string& content, const std::string& code) {
         if (is_done)
           run.reply.getRoot<capnp::AnyPointer>().set(
               *entities::stored_record<capnp::AnyPointer>{content});
         else
-          rejection = content;
+          rejection.emplace(content, code);
       });
   const auto close = kj::defer([&] { attempt->close(); });
   run.reply.initRoot<message::Empty>();

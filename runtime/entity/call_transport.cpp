@@ -20,6 +20,22 @@ void check_request_id(std::string_view id) {
         "accepted call"};
 }
 
+void check_timeout(std::chrono::milliseconds timeout) {
+  if (timeout.count() < 0 || timeout > call_timeout_max)
+    throw rejected{"the timeout of a call is " + std::to_string(timeout.count()) +
+                   " ms; choose at most five minutes, and resume() a request that takes longer"};
+}
+
+std::string checked_error_code(std::string code) {
+  const auto is_valid = [](unsigned char c) {
+    return (c < 128 && std::isalnum(c) != 0) || c == '_' || c == '-' || c == '.';
+  };
+  if (code.size() <= 64 && std::ranges::all_of(code, is_valid)) return code;
+  throw std::invalid_argument{"the code " + quote_key(code) +
+                              " of a rejection must have at most 64 letters, digits, '_', '-' and "
+                              "'.'; pass the text first, and the code second"};
+}
+
 void call_state::complete(call_outcome result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;

@@ -19,6 +19,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <type_traits>
 
 namespace understudy::detail {
 
@@ -27,6 +28,15 @@ struct no_fill {
   template <class Builder>
   void operator()(Builder) const {}
 };
+
+/// Writes the root of `message` by the function `fill(Root::Builder)`, or copies the Reader `fill`.
+template <class Root, class Fill>
+void fill_root(capnp::MessageBuilder& message, Fill&& fill) {
+  if constexpr (std::is_convertible_v<Fill, typename Root::Reader>)
+    message.setRoot(typename Root::Reader(fill));
+  else
+    fill(message.initRoot<Root>());
+}
 
 struct call_address {
   /// See receiver_info::class_id. Null for a service.
@@ -48,6 +58,8 @@ struct call_request {
 
 /// Throws `rejected` unless `id` has the form of an open request's id.
 void check_request_id(std::string_view id);
+/// Throws `rejected` unless `timeout` is a valid submit_options::timeout.
+void check_timeout(std::chrono::milliseconds timeout);
 
 /// The state that all copies of a call_result share. Thread-safe.
 class call_state {

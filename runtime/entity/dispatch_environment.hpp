@@ -64,7 +64,8 @@ class dispatch_environment {
   virtual void count_opened_request(const std::string& /*entity*/) {}
   virtual crash_verdict verdict(work_id) const { return crash_verdict::run; }
   /// Calls `handler`, and attributes a crash or a stall to `work`. 0 stands for a client's request.
-  virtual void supervise(work_id, const char* /*label*/, kj::FunctionParam<void()> handler) {
+  virtual void supervise(work_id, const char* /*label*/, std::string_view /*key*/,
+                         kj::FunctionParam<void()> handler) {
     handler();
   }
   /// Converts the current exception of `handler`, like rejection_from_handler(). `request` is null

@@ -184,6 +184,7 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
   if (result.isNone()) out.setOpen();
   if (result.isReply()) out.setReply(result.getReply());
   if (result.isRejection()) out.setCancelled(result.getRejection());
+  if (found->hasErrorCode()) out.setErrorCode(found->getErrorCode());
   return true;
 }
 
@@ -307,13 +308,14 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
     if (is_deliberate(cause) && is_input_of_step(pending) && !pending.getIsUndo()) try {
-        runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text);
+        runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text,
+                     cause.code);
         return environment_.count(kind_of(pending), pending, "rejected");
       } catch (const rejected&) {
         // The step has too many timers to cancel. A dead letter keeps the channel moving.
       }
     if (cause.reason != message::Reason::INTERNAL_ERROR)
-      return fail(work, pending, "rejected", cause.text);
+      return fail(work, pending, "rejected", cause.text, cause.code);
     // Only operators see a dead letter, whereas the sender may show its answer to a client.
     fail(work, pending, failed_outcome,
          pending.getWantsAnswer() ? cause.text
@@ -395,7 +397,7 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
       reply,
       {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
        answered.isRejection() ? answered.getRejection().cStr() : "", pending.getHasInternalError(),
-       pending.getIsAbandoned(), pending.getName().cStr()}};
+       pending.getIsAbandoned(), pending.getName().cStr(), pending.getErrorCode().cStr()}};
   const auto result =
       runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");
@@ -476,12 +478,13 @@ void dispatcher::succeed(StoredMessage::Reader pending, std::uint64_t type,
 }
 
 void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_view outcome,
-                      std::string_view reason) {
+                      std::string_view reason, const std::string& code) {
   environment_.count(kind_of(pending), pending, outcome);
   outcome == parked_outcome ? note_reclaiming() : note_growth();
   if (!pending.getWantsAnswer()) return runner_.add_dead_letter(work, pending, reason);
   outbox_.answer(pending, [&](auto sent) {
     sent.getAnswer().setRejection(shortened(reason));
+    if (!code.empty()) sent.setErrorCode(code);
     sent.setHasInternalError(outcome == failed_outcome);
     sent.setIsAbandoned(pending.hasEffectId() &&
                         (outcome == abandoned_outcome || outcome == parked_outcome));
@@ -535,7 +538,7 @@ void dispatcher::finish_effect(message::OutboxRequest::FinishEffect::Reader resu
       const bool is_abandoned =
           is_in_doubt && pending.getWantsAnswer() && !mutant(bug::earlier_attempt_ignored);
       return fail(0, pending, is_abandoned ? abandoned_outcome : "rejected",
-                  result.getFailure().cStr());
+                  result.getFailure().cStr(), result.getErrorCode());
     }
     environment_.count(work_kind::effect, pending, "done");
     if (pending.getWantsAnswer())

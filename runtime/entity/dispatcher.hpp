@@ -125,7 +125,7 @@ class dispatcher {
   /// Concludes `pending` without success: by an answer if the sender awaits one, and otherwise by a
   /// dead letter. `outcome` is the label in the metrics.
   void fail(work_id work, message::StoredMessage::Reader pending, std::string_view outcome,
-            std::string_view reason);
+            std::string_view reason, const std::string& code = {});
   void park(work_id work, message::StoredMessage::Reader pending, message::ParkRule::Reader rule);
   /// Calls `conclude(pending)` and erases the effect `name`, if the effect is still pending.
   void end_effect(std::string_view name,

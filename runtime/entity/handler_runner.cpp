@@ -57,7 +57,7 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   entity_transaction transaction{environment_, records_, entity.type, input, run};
   environment_.supervise(entity.work,
                          input.handler != nullptr ? input.handler->label : flow_function_label,
-                         [&] { transaction.run([&] { body(transaction, run); }); });
+                         entity.key, [&] { transaction.run([&] { body(transaction, run); }); });
   auto result = transaction.commit();
   state_bytes_ += result.state_bytes;
   on_commit_(result);
@@ -118,9 +118,10 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
   const auto due = summary_of(entity)->getFlow().getDue();
   if (is_deliberate(cause) && due == message::Flow::Function::STEP)
-    return transact(
-               entity, {},
-               [&](auto& transaction, auto& run) { transaction.flow().skip_due(run, cause.text); })
+    return transact(entity, {},
+                    [&](auto& transaction, auto& run) {
+                      transaction.flow().skip_due(run, cause.text, cause.code);
+                    })
         .due_number;
   if (is_replay) throw inner_rejection{cause};
   const auto step =
@@ -182,16 +183,16 @@ void handler_runner::continue_flow(const entity_run& entity,
 }
 
 void handler_runner::skip(const entity_run& entity, message::StoredMessage::Reader pending,
-                          std::string_view reason) {
+                          std::string_view reason, const std::string& code) {
   const auto abandonment =
       describe_abandonment(records_, entity, summary_of(entity)->getFlow(), pending.getStep());
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();
         if (pending.getPurpose() != message::StoredMessage::Purpose::CONTINUATION)
-          return flow.skip_handler(std::string{reason});
+          return flow.skip_handler(std::string{reason}, code);
         if (flow.due_number() != pending.getStep()) return;
-        flow.skip_due(run, std::string{reason});
+        flow.skip_due(run, std::string{reason}, code);
         if (flow.has_ended())
           transaction.requests().close(flow.outcome().request, std::string{reason});
       });
@@ -215,7 +216,7 @@ void handler_runner::cancel_request(const entity_run& entity, const std::string&
     auto& requests = transaction.requests();
     const auto outcome = flow.outcome();
     const bool awaits_flow = outcome.request == id && flow.is_unfinished();
-    if (awaits_flow && !outcome.failure) flow.fail(std::string{reason});
+    if (awaits_flow && !outcome.failure) flow.fail(std::string{reason}, {});
     if (outcome.request == id && outcome.is_final && !awaits_flow && by == canceller::sender)
       throw rejected{"this " + entity.type.name + " cannot be cancelled after its final step"};
     run.answer = {.key = {}, .rejection = reason, .name = id};

@@ -38,7 +38,7 @@ class handler_runner {
                      bool is_replay);
   /// Consumes an answer, a timer or a continuation without running the program's code.
   void skip(const entity_run& entity, message::StoredMessage::Reader pending,
-            std::string_view reason);
+            std::string_view reason, const std::string& code = {});
   /// Cancels the request `id`, if it is open. Throws `rejected` if the entity refuses.
   void cancel_request(const entity_run& entity, const std::string& id, std::string_view reason,
                       canceller by);

@@ -32,10 +32,11 @@ struct reply_in<Second, std::void_t<typename Second::Builds>>
     : std::type_identity<typename Second::Builds> {};
 
 /// Describes one overload of `on()`. `Second` is the type of the reply parameter, or void.
-template <class Result, class Second, bool Const>
+template <class Result, class Second, bool Const, class Owner = void>
 struct handler_shape {
   static constexpr bool is_found = true;
   static constexpr bool is_const = Const;
+  using owner = Owner;  ///< The class that declares the handler.
   using result = Result;
   using second = Second;
   using reply = typename reply_in<Second>::type;
@@ -46,13 +47,13 @@ struct missing_handler : handler_shape<void, void, false> {
 
 // Each declaration selects the overload of `on()` whose first parameter is `First`.
 template <class First, class C, class Result>
-handler_shape<Result, void, false> select_handler(Result (C::*)(First));
+handler_shape<Result, void, false, C> select_handler(Result (C::*)(First));
 template <class First, class C, class Result>
-handler_shape<Result, void, true> select_handler(Result (C::*)(First) const);
+handler_shape<Result, void, true, C> select_handler(Result (C::*)(First) const);
 template <class First, class C, class Result, class Second>
-handler_shape<Result, Second, false> select_handler(Result (C::*)(First, Second));
+handler_shape<Result, Second, false, C> select_handler(Result (C::*)(First, Second));
 template <class First, class C, class Result, class Second>
-handler_shape<Result, Second, true> select_handler(Result (C::*)(First, Second) const);
+handler_shape<Result, Second, true, C> select_handler(Result (C::*)(First, Second) const);
 
 template <class T, class First, class = void>
 struct find_handler : missing_handler {};
@@ -237,12 +238,39 @@ void add_handlers(receiver_info& to, list<Messages...>, [[maybe_unused]] bool is
   (add_handler<T, Messages>(to, is_public, with_receiver), ...);
 }
 
+/// Fails to compile if `T` itself declares a public handler for `Message`, but does not list that
+/// type. A class may leave out a handler that it has inherited.
+template <class T, class Message>
+struct listing_check : std::false_type {
+  static_assert(receives<T, Message> || receives<T, typename Message::Reader> ||
+                    !std::is_same_v<typename find_handler<T, typename Message::Reader>::owner, T>,
+                "the class has a handler on(M::Reader), but does not list that M in `requests` or "
+                "`messages`");
+};
+/// C++ cannot list the overloads of `on()`. But if this type is the argument, overload resolution
+/// tries to convert it to the parameter of each overload, which runs the listing_check.
+template <class T>
+struct handler_probe {
+  template <class Reader, class = std::enable_if_t<listing_check<T, typename Reader::Reads>::value>>
+  operator Reader() const;  // NOLINT(google-explicit-constructor)
+};
+template <class T>
+constexpr void check_listing(handler_probe<T> probe) {
+  [[maybe_unused]] constexpr bool without_reply = requires(T & receiver) {
+    receiver.on(probe);
+  };
+  [[maybe_unused]] constexpr bool with_reply = requires(T & receiver) {
+    receiver.on(probe, probe);
+  };
+}
+
 /// Returns the description of the class `T` with all handlers that the class lists.
 template <class T, class WithReceiver>
 receiver_info describe_receiver(std::string name, const WithReceiver& with_receiver) {
-  static_assert(!std::is_same_v<typename T::requests, list<>> ||
-                    !std::is_same_v<typename T::messages, list<>> ||
-                    T::kind_of_receiver == receiver_kind::actor,
+  constexpr bool has_lists = !std::is_same_v<typename T::requests, list<>> ||
+                             !std::is_same_v<typename T::messages, list<>>;
+  if constexpr (has_lists || T::kind_of_receiver == receiver_kind::actor) check_listing<T>({});
+  static_assert(has_lists || T::kind_of_receiver == receiver_kind::actor,
                 "the class receives nothing: declare its message types with "
                 "using requests = understudy::list<...> or using messages = understudy::list<...>");
   receiver_info info{T::kind_of_receiver, std::move(name), typeid(T).name()};
@@ -274,6 +302,12 @@ inline const bool target_registration =
 template <class State, class Message>
 inline const bool receipt_registration =
     usage_of_state<State>().received.insert(capnp::typeId<Message>()).second;
+template <class State, class Message>
+inline const bool timer_registration =
+    (usage_of_state<State>().timers.push_back(capnp::Schema::from<Message>()), true);
+template <class State, class Row>
+inline const bool row_registration =
+    (usage_of_state<State>().rows.push_back(capnp::Schema::from<Row>()), true);
 
 /// True if an entity with the state type `State` sends `Message` to an effect, so that cancel() may
 /// name that type. Set like uses_messages.

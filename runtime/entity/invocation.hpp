@@ -60,7 +60,7 @@ class step_control {
   virtual void start() = 0;
   virtual void next() = 0;
   virtual void retry() = 0;
-  virtual void fail(std::string reason) = 0;
+  virtual void fail(std::string reason, std::string code) = 0;
   virtual void wait() = 0;
   virtual void require(std::string_view name) = 0;
   virtual std::string current() const = 0;
@@ -103,10 +103,12 @@ struct answer_input {
   bool has_internal_error = false;
   bool is_abandoned = false;
   std::string_view name = {};
+  std::string_view error_code = {};
 };
 
-/// Completes a request of a plain actor, with a serialized reply or with the text of a rejection.
-using deferred_reply = std::function<void(bool is_done, std::string content)>;
+/// Completes a request of a plain actor, with a serialized reply, or with the text and the code of
+/// a rejection.
+using deferred_reply = std::function<void(bool is_done, std::string content, std::string code)>;
 
 /// The state of an entity during one run of a handler.
 class staged_state {

@@ -52,10 +52,10 @@ void node_environment::count_opened_request(const std::string& entity) {
   owner_.index.with(partition_, [&](auto& work) { work.admission.count_opened(entity); });
 }
 
-void node_environment::supervise(work_id work, const char* label,
+void node_environment::supervise(work_id work, const char* label, std::string_view key,
                                  kj::FunctionParam<void()> handler) {
   const work_scope scope{host_.crashes(), work, label};
-  host_.heartbeat().set_current_handler(label);
+  host_.heartbeat().set_current_handler(label, key);
   handler();
 }
 

@@ -26,7 +26,8 @@ class node_environment final : public dispatch_environment {
   bool admits_request(const std::string& entity) const override;
   void count_opened_request(const std::string& entity) override;
   crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
-  void supervise(work_id work, const char* label, kj::FunctionParam<void()> handler) override;
+  void supervise(work_id work, const char* label, std::string_view key,
+                 kj::FunctionParam<void()> handler) override;
   rejection explain_exception(const detail::handler_info& handler,
                               capnp::AnyPointer::Reader request) override;
   void count(work_kind kind, message::StoredMessage::Reader work,

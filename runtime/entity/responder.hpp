@@ -42,12 +42,13 @@ class responder {
           fill(entity_->add_reply(id_, capnp::Schema::from<Reply>()).template initAs<Reply>()));
     capnp::MallocMessageBuilder message{64};
     fill(message.initRoot<Reply>());
-    complete_(true, to_bytes(message));
+    complete_(true, to_bytes(message), {});
   }
-  /// Rejects the request with the explanation `text`. In an entity, throws `rejected`.
-  void reject(std::string text) const {
-    if (entity_ != nullptr) throw rejected{text};
-    complete_(false, std::move(text));
+  /// Rejects the request with the explanation `text`, and with `code` as rejected::code(). In an
+  /// entity, throws `rejected`.
+  void reject(std::string text, std::string code = {}) const {
+    if (entity_ != nullptr) throw rejected{text, std::move(code)};
+    complete_(false, std::move(text), detail::checked_error_code(std::move(code)));
   }
 
  private:

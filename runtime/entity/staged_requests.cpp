@@ -134,6 +134,7 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
     out.setReplyType(request->getReplyType());
     is_done ? out.getAnswer().setReply(data_of(reply))
             : out.getAnswer().setRejection(flow.failure.value_or(how.reason));
+    if (!is_done && !flow.error_code.empty()) out.setErrorCode(flow.error_code);
   };
   if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, owner_ + id);
   if (request->getTicket() != 0)

@@ -177,18 +177,27 @@ void staged_table::assign_id() {
 }
 
 capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
-  constexpr unsigned first_segment_words = 32;
   auto& changes = generations_.back().changes;
   if (const auto changed = changes.find(key); changed != changes.end() && changed->second)
     return changed->second->getRoot<capnp::AnyPointer>();
   const auto old = find(key);
+  auto root = start_row(key, !old);
+  if (old) root.set(*old);
+  return root;
+}
+
+capnp::AnyPointer::Builder staged_table::replace(std::string_view key) {
+  return start_row(key, !find(key));
+}
+
+capnp::AnyPointer::Builder staged_table::start_row(std::string_view key, bool is_new) {
+  constexpr unsigned first_segment_words = 32;
   charge_.add(open_row_bytes + key.size());
   auto& builder = builders_.emplace_back(first_segment_words);
-  if (old) builder.getRoot<capnp::AnyPointer>().set(*old);
   if (!state_.exists()) state_.replace().initAsAnyStruct(0, 0);
   assign_id();
-  changes[std::string{key}] = &builder;
-  size_ += old ? 0u : 1u;
+  generations_.back().changes[std::string{key}] = &builder;
+  size_ += is_new ? 1u : 0u;
   return builder.getRoot<capnp::AnyPointer>();
 }
 

@@ -34,6 +34,7 @@ class staged_table final : public detail::table_access {
                                 std::size_t limit) override;
   std::string cursor_at(std::string_view key) const override;
   capnp::AnyPointer::Builder edit(std::string_view key) override;
+  capnp::AnyPointer::Builder replace(std::string_view key) override;
   std::string next_key() override { return sortable_hex(records_.next_serial()); }
   void erase(std::string_view key) override;
   void trim(std::uint64_t rows_kept) override;
@@ -71,6 +72,7 @@ class staged_table final : public detail::table_access {
   std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
   std::string cursor_tag() const;
   bool has_gap_after(const std::string& position);
+  capnp::AnyPointer::Builder start_row(std::string_view key, bool is_new);
   void assign_id();
   void erase_existing(const std::string& key);
 

@@ -30,6 +30,7 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       work_(work),
       phase_(stored.getPhase()),
       reason_(stored.getReason()),
+      error_code_(stored.getErrorCode()),
       failed_step_(stored.getFailedStep()),
       due_(stored.getDue()),
       due_number_(stored.getDueNumber()),
@@ -53,6 +54,7 @@ void step_runner::write(message::Flow::Builder out) const {
   out.setPhase(phase_);
   if (!failed_step_.empty()) {
     out.setReason(reason_);
+    if (!error_code_.empty()) out.setErrorCode(error_code_);
     out.setFailedStep(failed_step_);
   }
   out.setDue(due_);
@@ -112,8 +114,13 @@ bool step_runner::is_blocked() const {
 
 flow_outcome step_runner::outcome() const {
   if (ended_) return *ended_;
-  return {request_, failed_step_.empty() ? std::nullopt : std::optional{reason_},
-          phase_ == phase::FAILED, final_step() != nullptr, phase_ == phase::UNDOING};
+  return {request_,
+          failed_step_.empty() ? std::nullopt : std::optional{reason_},
+          phase_ == phase::FAILED,
+          final_step() != nullptr,
+          phase_ == phase::UNDOING,
+          false,
+          failed_step_.empty() ? "" : error_code_};
 }
 
 /// Flows that start in the same millisecond in the partitions 0 and 1 have the same id. A restore
@@ -137,6 +144,7 @@ void step_runner::start() {
   first_partition_ = records_.records().partition().index;
   steps_.clear();
   reason_.clear();
+  error_code_.clear();
   failed_step_.clear();
   owner_ = 0;
   is_cancelled_ = is_interrupted_ = is_late_ = false;
@@ -192,7 +200,7 @@ void step_runner::wait() {
   if (verdict_ == verdict::none) failure_.reset();
 }
 
-void step_runner::fail(std::string reason) {
+void step_runner::fail(std::string reason, std::string code) {
   if (is_late_) {
     if (owner() != nullptr) is_interrupted_ = false;
     return;
@@ -206,7 +214,7 @@ void step_runner::fail(std::string reason) {
                       entity_.name, shown_step_name(entity_, last->name)));
   }
   verdict_ = owner_ == 0 ? verdict::cancellation : verdict::failure;
-  failure_ = shortened(reason);
+  failure_ = {shortened(reason), std::move(code)};
 }
 
 // -- Answers and timers
@@ -228,7 +236,7 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
   const bool is_done = answer.getAnswer().isReply();
   const auto child = answer.getChildFlow();
   is_late_ |= answer.getPosition() <= step.cancelled_through;
-  if (!is_done && !is_late_) failure_ = answer.getAnswer().getRejection();
+  if (!is_done && !is_late_) failure_ = {answer.getAnswer().getRejection(), answer.getErrorCode()};
   if (step.state == status::UNDOING) return;
   step.may_have_acted |=
       cause_ == cause::answer && (is_done || answer.getIsAbandoned()) && !child.getIsUndone();
@@ -244,16 +252,16 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
   step.state = status::RUNNING;
   is_late_ = is_cancelled_ = is_interrupted_ = false;
   failed_step_.clear();
-  if (step.is_waiting)
-    failure_ = reason_;  // The step has lost its timeout, and must not wait again.
+  // The step has lost its timeout, and must not wait again.
+  if (step.is_waiting) failure_ = {reason_, error_code_};
 }
 
-void step_runner::skip_handler(std::string reason) {
+void step_runner::skip_handler(std::string reason, std::string code) {
   if (auto* step = owner(); step != nullptr && step->state == status::UNDOING) {
     step->is_given_up = true;
     failure_.reset();
   } else if (owner_ != 0) {
-    fail(std::move(reason));
+    fail(std::move(reason), std::move(code));
   }
 }
 
@@ -279,17 +287,17 @@ void step_runner::run_due(detail::invocation& run) {
   planned->run(run);
 }
 
-void step_runner::skip_due(detail::invocation& run, std::string reason) {
+void step_runner::skip_due(detail::invocation& run, std::string reason, std::string code) {
   cause_ = cause::due_function;
   if (std::exchange(due_, function::NONE) == function::FINISHED) return void(end_flow(run));
   owner_ = last_unsettled().number;
-  skip_handler(std::move(reason));
+  skip_handler(std::move(reason), std::move(code));
 }
 
 ending step_runner::end_flow(detail::invocation& run) {
   ending end;
   if (phase_ == phase::UNDOING)
-    end = {shown_step_name(entity_, failed_step_), reason_, is_cancelled_};
+    end = {shown_step_name(entity_, failed_step_), reason_, is_cancelled_, {}, error_code_};
   for (const auto& each : steps_)
     if (each.state == status::NOT_UNDONE)
       end.not_undone.push_back(shown_step_name(entity_, each.name));
@@ -333,7 +341,7 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
       require_abandon(*final_step(),
                       "is final, and has started; --abandon ends the flow without undoing that "
                       "step or any earlier one");
-    failure_ = shortened(reason);
+    failure_ = step_failure{shortened(reason)};
     is_cancelled_ = true;
     fail_step(step.sent);
   } else if (was_blocked) {
@@ -397,7 +405,7 @@ void step_runner::claim_work(started_step* step) {
 void step_runner::conclude(started_step& step, std::uint32_t earlier) {
   const bool is_undo = step.state == status::UNDOING;
   if (failure_ && is_undo)
-    throw rejected{"the undo of a step has failed, and the flow waits: " + *failure_};
+    throw rejected{"the undo of a step has failed, and the flow waits: " + failure_->reason};
   if (failure_) return fail_step(earlier);
   if (verdict_ == verdict::next && mutant(bug::undo_cancels_retry))
     work_.cancel_timers_of(step.number);
@@ -427,7 +435,8 @@ void step_runner::fail_step(std::uint32_t earlier) {
   cancel_work(step, earlier);
   phase_ = phase::UNDOING;
   failed_step_ = step.name;
-  reason_ = *std::exchange(failure_, std::nullopt);
+  error_code_ = failure_->code;
+  reason_ = std::exchange(failure_, std::nullopt)->reason;
   since_ms_ = records_.records().now_ms();
   has_changes_ = true;
 }

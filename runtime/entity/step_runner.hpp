@@ -59,6 +59,7 @@ struct flow_outcome {
   bool is_final = false;
   bool is_undoing = false;
   bool has_just_ended = false;  ///< True in the transaction of finished().
+  std::string error_code = {};  ///< The code that belongs to `failure`.
 };
 
 /// Makes the step of `timer`, which has become a dead letter, wait for the operator. Otherwise the
@@ -73,7 +74,7 @@ class step_runner final : public detail::step_control {
   void start() override;
   void next() override;
   void retry() override;
-  void fail(std::string reason) override;
+  void fail(std::string reason, std::string code) override;
   void wait() override;
   void require(std::string_view name) override;
   std::string current() const override;
@@ -81,11 +82,11 @@ class step_runner final : public detail::step_control {
   /// Makes the running code a part of the step that has sent `input`, an answer or a timer.
   void on_input(message::StoredMessage::Reader input);
   /// Continues without the input's handler: fails its step, or gives up that part of its undo.
-  void skip_handler(std::string reason);
+  void skip_handler(std::string reason, std::string code);
   /// Runs the function that is due. Propagates its exception.
   void run_due(detail::invocation& run);
   /// Continues without the function that is due: fails its step, or gives up its undo.
-  void skip_due(detail::invocation& run, std::string reason);
+  void skip_due(detail::invocation& run, std::string reason, std::string code);
   /// See dispatcher::fail_entity(). The flow must be unfinished.
   void fail_for_operator(std::string reason, bool abandons);
   /// Applies what the running code has done, and decides which function is due next.
@@ -131,6 +132,10 @@ class step_runner final : public detail::step_control {
 
     bool is_settled() const { return state == status::UNDONE || state == status::NOT_UNDONE; }
   };
+  struct step_failure {
+    std::string reason;
+    std::string code = {};
+  };
   enum class cause { request, timer, answer, end_of_fan_out, due_function };
   enum class verdict { none, next, retry, failure, cancellation };
 
@@ -161,6 +166,7 @@ class step_runner final : public detail::step_control {
 
   phase phase_;
   std::string reason_;
+  std::string error_code_;
   std::string failed_step_;
   std::vector<started_step> steps_;
   std::vector<std::string> upcoming_;
@@ -179,8 +185,8 @@ class step_runner final : public detail::step_control {
   std::uint64_t owner_ = 0;  ///< The number of the step to which the running code belongs, or 0.
   bool is_late_ = false;     ///< True if that step has ended, or has cancelled the input.
   verdict verdict_ = verdict::none;
-  std::optional<std::string>
-      failure_;  ///< Why the step fails, unless the running code says otherwise.
+  /// Why the step fails, unless the running code says otherwise.
+  std::optional<step_failure> failure_;
 };
 
 }  // namespace understudy::entities

@@ -42,6 +42,9 @@ class table_access {
   virtual raw_page read_between(std::string_view from, std::string_view to, std::size_t limit) = 0;
   virtual std::string cursor_at(std::string_view key) const = 0;
   virtual capnp::AnyPointer::Builder edit(std::string_view key) = 0;
+  /// Returns the root of a new row, which is a null pointer that the caller must set. Readers of
+  /// the previous row stay valid.
+  virtual capnp::AnyPointer::Builder replace(std::string_view key) = 0;
   virtual std::string next_key() = 0;
   virtual void erase(std::string_view key) = 0;
   virtual void trim(std::uint64_t rows_kept) = 0;

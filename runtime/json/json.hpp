@@ -6,7 +6,7 @@
 /// capnp::JsonCodec is not used. Its version 0.9 decodes Unicode escapes wrongly, rounds 64-bit
 /// integers, and silently drops repeated fields and all but one member of a union.
 
-#include <understudy/error.hpp>
+#include <understudy/json.hpp>
 #include <understudy/service.hpp>
 
 #include <capnp/dynamic.h>
@@ -18,10 +18,8 @@
 
 namespace understudy {
 
-/// Encodes a struct as JSON. Throws kj::Exception for a field of type AnyPointer or of an interface
-/// type. With HasMode::NON_DEFAULT, omits the fields that have their defaults.
-std::string to_json(capnp::DynamicStruct::Reader value,
-                    capnp::HasMode written = capnp::HasMode::NON_NULL);
+/// Like the public to_json(). With HasMode::NON_DEFAULT, omits the fields that have their defaults.
+std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written);
 /// Encodes a struct like to_json(), but stops and returns nullopt as soon as the result exceeds
 /// `bytes_max`. JSON can be 48 times as large as the struct.
 std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
@@ -49,10 +47,8 @@ std::string to_json(std::string_view text);
 /// of a request: 32 levels of nesting, and 8 MiB of structs.
 enum class unknown_fields { reject, skip };
 
-/// Parses a JSON object into the newly initialized struct `out`. Returns errc::invalid_config with
-/// a one-line description if the input is invalid.
-status from_json(std::string_view text, capnp::DynamicStruct::Builder out,
-                 unknown_fields unknown = unknown_fields::reject);
+/// Like the public from_json(), which uses `reject`.
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown);
 
 /// Parses a request of `type` into the root of `out`, like from_json(). Also fails if `text` omits
 /// a field that determines the record key of the request.

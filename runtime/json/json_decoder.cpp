@@ -120,7 +120,7 @@ class json_decoder {
   status decode(capnp::DynamicStruct::Builder out) {
     if (read_struct(0, out)) return done{};
     const auto where = path_.empty() ? "the request" : path_.substr(1);
-    return failure{errc::invalid_config, names_path_ ? where + ": " + error_ : error_};
+    return failure{errc::invalid_input, names_path_ ? where + ": " + error_ : error_};
   }
 
  private:
@@ -365,7 +365,7 @@ status check_key_fields(const json_document& document, const service::request_ty
     } catch (const std::exception&) {
       return done{};  // The service's key function does not accept the probe value.
     }
-    return failure{errc::invalid_config,
+    return failure{errc::invalid_input,
                    fmt::format("{} is missing: the field identifies the record that the request "
                                "accesses. {} {}",
                                name, display_name(type.request), describe_fields(type.request))};
@@ -380,6 +380,10 @@ status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unkno
       text, unknown == unknown_fields::reject ? request_depth_max : json_format::depth_max);
   if (!document) return document.error();
   return json_decoder{*document, unknown}.decode(out);
+}
+
+status from_json(std::string_view text, capnp::DynamicStruct::Builder out) {
+  return from_json(text, out, unknown_fields::reject);
 }
 
 status request_from_json(std::string_view text, const service::request_type& type,

@@ -88,15 +88,15 @@ class json_document::builder {
 
 result<json_document> json_document::parse(std::string_view text, std::size_t depth_max) {
   if (text.find_first_not_of(" \t\r\n") == text.npos)
-    return failure{errc::invalid_config, "empty input: expected a JSON object, {...}"};
+    return failure{errc::invalid_input, "empty input: expected a JSON object, {...}"};
   // The parser would take a zero byte for the end of the input, and ignore the rest.
   if (const auto zero = text.find('\0'); zero != text.npos)
-    return failure{errc::invalid_config,
+    return failure{errc::invalid_input,
                    fmt::format("byte {}: a zero byte must be written as \\u0000", zero + 1)};
   json_document document;
   builder events{document, depth_max};
   if (nlohmann::json::sax_parse(text, &events)) return document;
-  return failure{errc::invalid_config, events.error()};
+  return failure{errc::invalid_input, events.error()};
 }
 
 std::size_t json_document::after(std::size_t position) const {

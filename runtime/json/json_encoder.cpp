@@ -191,6 +191,10 @@ std::string to_json(capnp::DynamicStruct::Reader value, capnp::HasMode written) 
   return json_encoder{written, SIZE_MAX}.encode(value);
 }
 
+std::string to_json(capnp::DynamicStruct::Reader value) {
+  return to_json(value, capnp::HasMode::NON_NULL);
+}
+
 std::optional<std::string> to_bounded_json(capnp::DynamicStruct::Reader value,
                                            std::size_t bytes_max) try {
   return json_encoder{capnp::HasMode::NON_NULL, bytes_max}.encode(value);

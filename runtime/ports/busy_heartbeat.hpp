@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 namespace understudy {
 
@@ -27,7 +28,11 @@ class busy_heartbeat {
   virtual void on_loop_iteration() {}
   /// Sets the label of the handler that the event loop is running, or null when the handler has
   /// returned. The label appears in log messages about slow handlers and must never be freed.
-  virtual void set_current_handler(const char* label) { (void)label; }
+  /// `key` is the key of the handler's entity, or empty.
+  virtual void set_current_handler(const char* label, std::string_view key) {
+    (void)label;
+    (void)key;
+  }
   /// Accepts busy heartbeats ("alive, but in a long operation") from `node` only if they carry
   /// `incarnation`, the id of that node's current process start. If `incarnation` is 0, ignores all
   /// busy heartbeats from `node`.
@@ -53,10 +58,10 @@ class handler_scope {
   /// Publishes `label` as the name of the running message handler, for log messages about slow
   /// handlers. The label must never be freed.
   handler_scope(busy_heartbeat& heartbeat, const char* label) : heartbeat_(heartbeat) {
-    heartbeat_.set_current_handler(label);
+    heartbeat_.set_current_handler(label, {});
   }
   /// Clears the label of the current handler.
-  ~handler_scope() { heartbeat_.set_current_handler(nullptr); }
+  ~handler_scope() { heartbeat_.set_current_handler(nullptr, {}); }
   handler_scope(const handler_scope&) = delete;
   handler_scope& operator=(const handler_scope&) = delete;
 

@@ -70,9 +70,17 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
   for (;;) {
     const auto before = sequence_.load(std::memory_order_acquire);
     const auto* label = current_handler_.load(std::memory_order_relaxed);
+    const auto key_size = key_size_.load(std::memory_order_relaxed);
+    std::string key;
+    for (std::size_t i = 0; i < std::min(key_size, key_.size()); ++i)
+      key += key_[i].load(std::memory_order_relaxed);
+    if (key_size > key_.size()) key += "...";
     std::atomic_thread_fence(std::memory_order_acquire);
     if (before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before)
-      return {before, label, now, now, {}, label ? cpu_time_of(loop_thread_.load()) : duration{}};
+      return {before, label,
+              now,    now,
+              {},     label ? cpu_time_of(loop_thread_.load()) : duration{},
+              0,      std::move(key)};
   }
 }
 
@@ -97,10 +105,13 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
   slow.add();
   const auto count = static_cast<std::uint64_t>(slow.value());
   if (count > 16 && !std::has_single_bit(count)) return;
+  const log_field handler{"handler", previous.label};
+  const log_field took{"took_ms", to_ms(now - previous.first_seen).count()};
+  if (previous.key.empty())
+    return node.ports.log->write(severity::warning, "slow_handler",
+                                 {handler, took, {"count", count}});
   node.ports.log->write(severity::warning, "slow_handler",
-                        {{"handler", previous.label},
-                         {"took_ms", to_ms(now - previous.first_seen).count()},
-                         {"count", count}});
+                        {handler, {"key", previous.key}, took, {"count", count}});
 }
 
 void stall_detector::check_endless_handler(const node_context& node) {

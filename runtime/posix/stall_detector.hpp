@@ -23,9 +23,13 @@
 
 #include <pthread.h>
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <string>
+#include <string_view>
 
 namespace understudy {
 
@@ -42,13 +46,16 @@ class stall_detector {
   void on_loop_iteration(time_point now) {
     last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
-  /// Publishes the label of the running handler, or null if no handler is running. Called on the
-  /// event loop thread.
-  void set_current_handler(const char* label) {
+  /// Publishes the label of the running handler, or null if no handler is running, and the key
+  /// of the handler's entity. Called on the event loop thread.
+  void set_current_handler(const char* label, std::string_view key = {}) {
     const auto sequence = sequence_.load(std::memory_order_relaxed);
     sequence_.store(sequence + 1, std::memory_order_relaxed);
     std::atomic_thread_fence(std::memory_order_release);
     current_handler_.store(label, std::memory_order_relaxed);
+    key_size_.store(key.size(), std::memory_order_relaxed);
+    for (std::size_t i = 0; i < std::min(key.size(), key_.size()); ++i)
+      key_[i].store(key[i], std::memory_order_relaxed);
     loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
     loop_work_.store(&work_scope::of_this_thread(), std::memory_order_release);
     is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
@@ -72,6 +79,7 @@ class stall_detector {
     duration cpu_time{};    ///< The CPU time of the event loop's thread at `last_seen`.
     /// The number of checks since the handler has exceeded the stall timeout.
     unsigned overdue_checks = 0;
+    std::string key = {};  ///< Ends with "..." if it was cut.
     duration length() const { return last_seen - first_seen; }
   };
 
@@ -82,9 +90,12 @@ class stall_detector {
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
-  /// A seqlock counter that is odd while `current_handler_` is being updated.
+  /// A seqlock counter that is odd while `current_handler_` and the key are being updated.
   std::atomic<std::uint64_t> sequence_{0};
   std::atomic<const char*> current_handler_{nullptr};
+  /// A copy of the start of the key, which the handler may free while the watchdog reads.
+  std::array<std::atomic<char>, 64> key_{};
+  std::atomic<std::size_t> key_size_{0};
   // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
   std::atomic<const std::atomic<work_id>*> loop_work_{nullptr};

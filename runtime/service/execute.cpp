@@ -171,9 +171,9 @@ rejection rejection_from_exception() {
   } catch (const unknown_field_error& e) {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
   } catch (const forbidden& e) {
-    return {message::Reason::FORBIDDEN, cut_rejection_text(e.what())};
+    return {message::Reason::FORBIDDEN, cut_rejection_text(e.what()), e.code()};
   } catch (const rejected& e) {
-    return {message::Reason::FAILED, cut_rejection_text(e.what())};
+    return {message::Reason::FAILED, cut_rejection_text(e.what()), e.code()};
   } catch (const std::exception& e) {
     return {message::Reason::INTERNAL_ERROR, cut_rejection_text(e.what())};
   } catch (...) {
@@ -186,7 +186,7 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
   try {
     throw;
   } catch (const inner_rejection& e) {
-    return {e.reason, e.what()};
+    return {e.reason, e.what(), e.code()};
   } catch (...) {
     auto cause = rejection_from_exception();
     // The request is checked only now, so that a successful request pays nothing for the check.

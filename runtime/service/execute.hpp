@@ -28,10 +28,11 @@ namespace understudy {
 
 struct node_context;
 
-/// The reason why a request was not executed, as a code and as text for the client.
+/// Tells a client why a request was not executed.
 struct rejection {
   message::Reason reason = message::Reason::NONE;
   std::string text;
+  std::string code = {};  ///< See rejected::code().
 };
 
 /// Makes execute() reject a request as overloaded, so that the client retries later.
@@ -47,7 +48,8 @@ struct unknown_field_error : rejected {
 /// Makes execute() reject a request with a result of rejection_from_handler(). Thrown by a handler
 /// that runs other handlers, so that an internal error names the inner handler.
 struct inner_rejection : rejected {
-  explicit inner_rejection(const rejection& cause) : rejected(cause.text), reason(cause.reason) {}
+  explicit inner_rejection(const rejection& cause)
+      : rejected(cause.text, cause.code), reason(cause.reason) {}
   message::Reason reason;
 };
 

@@ -42,7 +42,8 @@ struct outcome {
   message::Reason reason = message::Reason::NONE;
   /// A human-readable explanation, if the request is rejected or unknown.
   std::string text;
-  /// If done: the reply as a Cap'n Proto stream message, aligned to 8 bytes.
+  /// If done: the reply as a Cap'n Proto stream message, aligned to 8 bytes. If rejected: see
+  /// code().
   std::string_view reply;
   /// If done: the log index that covers everything the request read or wrote, or 0 if unknown. Pass
   /// the index as read_policy::min_index to get read-your-writes, on any node.
@@ -56,6 +57,9 @@ struct outcome {
   /// The new digest of the records that the request changed, like an HTTP ETag. Set only if the
   /// request was executed with submit_options::if_match.
   std::uint64_t etag = 0;
+
+  /// Returns the rejected::code() of the handler's rejection, or an empty string.
+  std::string_view code() const { return kind == outcome_kind::rejected ? reply : ""; }
 };
 
 /// A copy of an `outcome` that owns its bytes. The members have the same meaning as in `outcome`.
@@ -69,6 +73,7 @@ struct call_outcome {
   std::string session_token = {};                  ///< See outcome::session_token.
   std::uint64_t etag = 0;                          ///< See outcome::etag.
   std::string id = {};                             ///< If accepted: the id of the open request.
+  std::string code = {};                           ///< See rejected::code().
 
   /// Returns the outcome of a call whose request `id` is still open.
   static call_outcome accepted(std::string id) {
@@ -76,17 +81,45 @@ struct call_outcome {
             .text = "the request is still open; resume it with the id " + id,
             .id = std::move(id)};
   }
+  /// Returns the outcome of a request whose handler has not run, or has changed nothing.
+  static call_outcome rejected(message::Reason reason, std::string text, std::string code) {
+    return {.kind = outcome_kind::rejected,
+            .reason = reason,
+            .text = std::move(text),
+            .code = std::move(code)};
+  }
   /// Returns a copy of `source`.
   static call_outcome copy_of(const outcome& source) {
     return {source.kind,
             source.reason,
             source.text,
-            std::string{source.reply},
+            std::string{source.kind == outcome_kind::rejected ? "" : source.reply},
             source.index,
             source.age,
             std::string{source.session_token},
-            source.etag};
+            source.etag,
+            {},
+            std::string{source.code()}};
   }
 };
+
+/// Returns the HTTP status for an outcome. Status 503 is reserved for temporary unavailability,
+/// because 503 makes load balancers remove the node and clients retry.
+constexpr int http_status_of(outcome_kind kind, message::Reason reason) {
+  if (kind == outcome_kind::done) return 200;
+  if (kind == outcome_kind::accepted) return 202;
+  if (kind == outcome_kind::cancelled) return 410;
+  if (reason == message::Reason::INTERNAL_ERROR) return 500;
+  if (kind == outcome_kind::unknown) return 504;
+  switch (reason) {
+    case message::Reason::FAILED: return 422;
+    case message::Reason::FORBIDDEN: return 403;
+    case message::Reason::MALFORMED:
+    case message::Reason::NOT_READ_ONLY: return 400;
+    case message::Reason::PRECONDITION_FAILED: return 412;
+    case message::Reason::OUT_OF_MEMORY: return 507;
+    default: return 503;
+  }
+}
 
 }  // namespace understudy

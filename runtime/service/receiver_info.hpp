@@ -62,6 +62,8 @@ struct state_usage {
   std::set<std::string> classes;  ///< The class ids with this state that any code adds or sends to.
   std::set<std::string> targets;  ///< The class ids to which the entities send.
   std::set<std::uint64_t> received;  ///< The type ids of the entities' timers and incoming sends.
+  std::vector<capnp::StructSchema> timers;  ///< The types of the timers that the entities set.
+  std::vector<capnp::StructSchema> rows;    ///< The row types of the tables that the entities use.
 };
 
 enum class receiver_kind : unsigned char { entity, effect, actor };

@@ -1,5 +1,7 @@
 #include "runtime/users/user_table.hpp"
 
+#include <understudy/options.hpp>
+
 #include "runtime/config/toml_file.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/key_set.hpp"
@@ -16,6 +18,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 
 namespace understudy {
 
@@ -290,12 +293,30 @@ std::string hash_secret(std::string_view secret) {
   return text;
 }
 
+namespace {
+
+std::uint64_t nonzero_hash(std::string_view text) {
+  const auto hash = hash_secret(text);
+  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
+}
+
+}  // namespace
+
+/// A number stands for itself, because the outside client sends its numeric keys as text.
+std::uint64_t idempotency_key(std::string_view text) {
+  if (text.empty()) return 0;
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  return error == std::errc{} && end == text.end() && text.front() != '0' ? number
+                                                                          : nonzero_hash(text);
+}
+
 std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
                                  std::string_view key) {
   // A user's name contains neither separator, and a caller's name contains no line feed.
   const bool is_own = caller == user || mutant(bug::idempotency_key_shared_by_callers);
-  const auto hash = hash_secret(user + (is_own ? ":" : "/" + caller + "\n") + std::string{key});
-  return std::max<std::uint64_t>(std::stoull(hash.substr(hash.size() - 16), nullptr, 16), 1);
+  return nonzero_hash(user + (is_own ? ":" : "/" + caller + "\n") +
+                      std::to_string(idempotency_key(key)));
 }
 
 }  // namespace understudy

@@ -9,7 +9,8 @@ namespace {
 
 void perform(Job::Reader job) {
   simulate_work(std::chrono::microseconds{job.getMicros()});
-  if (job.getEnding() == Job::Ending::REJECT) throw rejected{"the job asks for a rejection"};
+  if (job.getEnding() == Job::Ending::REJECT)
+    throw rejected{"the job asks for a rejection", "asked_for"};
   if (job.getEnding() == Job::Ending::CRASH) throw std::runtime_error{"the job asks for a crash"};
 }
 

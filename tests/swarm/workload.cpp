@@ -97,8 +97,8 @@ names workload::kinds(const cluster_config& config) {
 }
 
 names workload::habits() {
-  return {"rejections", "exceptions",   "slow_handlers", "retries",    "levels",
-          "sessions",   "large_values", "hot_key",       "read_backs", "aimed"};
+  return {"rejections",   "exceptions", "slow_handlers", "retries", "levels",  "sessions",
+          "large_values", "hot_key",    "read_backs",    "aimed",   "timeouts"};
 }
 
 workload::workload(deployment& cluster, const scenario& plan, client_record& record)
@@ -215,7 +215,14 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
   ++record_.pending;
   call.then([this, sent, on_outcome](const call_result<Reply>& ended) {
     --record_.pending;
-    if (ended.outcome() == outcome_kind::unknown && record_.first_unknown.empty())
+    if (ended.handler_failed() && ended.rejected() &&
+        ended.error_message() == "the job asks for a rejection" &&
+        ended.error_code() != "asked_for")
+      cluster_.world().after({}, [this, sent] {
+        cluster_.world().fail("a rejection of " + sent.of->name + " has lost its code");
+      });
+    const bool is_impatient = sent.options.timeout > 0ms;
+    if (ended.outcome() == outcome_kind::unknown && !is_impatient && record_.first_unknown.empty())
       record_.first_unknown = fmt::format(
           "{}: {}\nthe request went to {}, and its handler takes {} ms and has the ending {}",
           sent.of->name, ended.error_message(), sent.node, sent.handler_time / 1ms,
@@ -279,6 +286,9 @@ void workload::send_tally_to(const std::string& key, bool is_read, request next)
     (void)apply_read_token(format_read_token(earlier->index, earlier->session_token),
                            next.options.reads);
   }
+  if (shows("timeouts", 0.1))
+    next.options.timeout =
+        std::max(cluster_.config().timing.request_timeout / (1 << random_.between(1, 12)), 1ms);
   if (!is_read && shows("retries", 0.3)) {
     next.options.idempotency_key = next.id;
     const auto delay = draw_retry_delay();

@@ -31,12 +31,25 @@ constexpr std::array<std::string_view, 21> runtime_order{
 
 /// The folder of runtime/ to which each public header belongs.
 const std::map<std::string_view, std::string_view> folders_of_public_headers{
-    {"actor.hpp", "node"},           {"caller.hpp", "entity"},       {"checkers.hpp", "checkers"},
-    {"client.hpp", "net"},           {"commit_hook.hpp", "service"}, {"config.hpp", "config"},
-    {"config_reader.hpp", "config"}, {"entity.hpp", "entity"},       {"error.hpp", ""},
-    {"lists.hpp", "entity"},         {"options.hpp", "service"},     {"record.hpp", "service"},
-    {"ref.hpp", "entity"},           {"service.hpp", "service"},     {"version.hpp", ""},
-    {"http.hpp", "ports"},           {"steps.hpp", "entity"},        {"table.hpp", "entity"}};
+    {"actor.hpp", "node"},
+    {"caller.hpp", "entity"},
+    {"checkers.hpp", "checkers"},
+    {"client.hpp", "net"},
+    {"commit_hook.hpp", "service"},
+    {"config.hpp", "config"},
+    {"config_reader.hpp", "config"},
+    {"entity.hpp", "entity"},
+    {"error.hpp", ""},
+    {"lists.hpp", "entity"},
+    {"options.hpp", "service"},
+    {"record.hpp", "service"},
+    {"ref.hpp", "entity"},
+    {"service.hpp", "service"},
+    {"version.hpp", ""},
+    {"http.hpp", "ports"},
+    {"steps.hpp", "entity"},
+    {"table.hpp", "entity"},
+    {"json.hpp", "json"}};
 
 /// Includes against the order that would cost more to remove than they hurt.
 const std::set<std::pair<std::string_view, std::string_view>> order_exceptions{

@@ -44,7 +44,7 @@ class alone {
     static_assert(detail::receives<T, Request>,
                   "the entity does not list this request in `requests` or `messages`");
     capnp::MallocMessageBuilder body{64};
-    fill(body.initRoot<Request>());
+    detail::fill_root<Request>(body, fill);
     return call_result<detail::reply_of<T, Request>>{harness_.call(
         capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader(), caller_)};
   }
@@ -119,7 +119,7 @@ class alone<T, detail::receiver_kind::actor> {
     static_assert(detail::receives<T, Request>,
                   "the actor does not list this request in `requests`");
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
-    fill(body->template initRoot<Request>());
+    detail::fill_root<Request>(*body, fill);
     return call_result<detail::reply_of<T, Request>>{harness_.call(capnp::typeId<Request>(), body)};
   }
   /// Advances virtual time by `length`, and runs the actor's timers.

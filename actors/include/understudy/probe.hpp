@@ -4,7 +4,9 @@
 /// `simulated_cluster::probe()`. Link with `understudy::testkit`.
 
 #include <understudy/caller.hpp>
+#include <understudy/service.hpp>
 
+#include "actors/testkit/printers.hpp"
 #include "actors/testkit/probe_state.hpp"
 
 #include <memory>
@@ -36,8 +38,10 @@ class probed {
     fill(built.initRoot<Reply>());
     message_->respond(true, to_bytes(built));
   }
-  /// Rejects the message, as if the receiver had thrown `rejected{text}`. See reply().
-  void reject(const std::string& text) const { message_->respond(false, text); }
+  /// Rejects the message, as if the receiver had thrown `rejected{text, code}`. See reply().
+  void reject(const std::string& text, const std::string& code = {}) const {
+    message_->respond(false, text, detail::checked_error_code(code));
+  }
   /// Fails this attempt of an effect, as if the effect had thrown std::runtime_error. In `alone`,
   /// the probe receives the next attempt at once, unless the effect has reached its limit. In a
   /// simulated cluster, throws that exception, so call the function inside probe::on().

@@ -55,8 +55,9 @@ read_policy policy_of(message::SubmitBatch::Reader batch) {
           .min_index = {batch.getMinIndex()}};
 }
 
-request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text) {
-  return {sequence, message::Outcome::REJECTED, reason, std::move(text), {}};
+request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text,
+                            std::string code = {}) {
+  return {sequence, message::Outcome::REJECTED, reason, std::move(text), std::move(code)};
 }
 
 template <class Base>
@@ -71,7 +72,8 @@ request_reply execute_read(role_base* self, const Base& base, message::Request::
                                  batch_reply_bytes);
   });
   if (outcome.error)
-    return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text));
+    return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text),
+                         outcome.error->code);
   if (!view.is_read_only())
     return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
   return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::move(outcome.reply)};

@@ -188,7 +188,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
                              ? nullptr
                              : uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr)
-    return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, {}};
+    return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, rejected->code};
   if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
     return {sequence,
             message::Outcome::UNKNOWN,
@@ -250,7 +250,7 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
 request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
                                                 rejection cause) {
   uncommitted_.rejected().add(session, sequence, cause);
-  return {sequence, message::Outcome::REJECTED, cause.reason, std::move(cause.text), {}};
+  return {sequence, message::Outcome::REJECTED, cause.reason, std::move(cause.text), cause.code};
 }
 
 request_batch::reply_type request_batch::run_handler(session_id session,

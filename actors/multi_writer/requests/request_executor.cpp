@@ -32,6 +32,7 @@ crdt::dot reject(request_reply& reply, rejection reason) {
   reply.outcome = message::Outcome::REJECTED;
   reply.reason = reason.reason;
   reply.text = std::move(reason.text);
+  reply.body = std::move(reason.code);
   return {};
 }
 
@@ -241,9 +242,10 @@ crdt::dot request_executor::repeat_reply(batch_context& batch,
                                          const executed_requests::outcome& before,
                                          request_reply& reply) const {
   const auto& cached = before.reply;
-  reply = cached.outcome == message::Outcome::REJECTED
-              ? request_reply{reply.sequence, cached.outcome, cached.reason, cached.text, {}}
-              : repeated_reply(reply.sequence, cached.body);
+  reply =
+      cached.outcome == message::Outcome::REJECTED
+          ? request_reply{reply.sequence, cached.outcome, cached.reason, cached.text, cached.body}
+          : repeated_reply(reply.sequence, cached.body);
   reply.is_final = cached.outcome == message::Outcome::REJECTED;
   batch.repeated = true;
   if (!reply.is_final) batch.result.read_index = store_.latest_index();

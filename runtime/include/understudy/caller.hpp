@@ -80,6 +80,17 @@ class call_result {
   bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
   /// Returns the explanation of an outcome other than done.
   const std::string& error_message() const { return result().text; }
+  /// Returns the rejected::code() with which the handler has rejected the request, or with which
+  /// the flow of a cancelled request has failed. Returns an empty string if there is no such code.
+  const std::string& error_code() const { return result().code; }
+  /// Returns the status that the node's HTTP API has for this outcome, such as 200, 422 for a
+  /// handler's rejection, 503 if a retry may succeed, and 504 for an unknown outcome. The read of
+  /// an entity that does not exist has the status 404.
+  /// @throws std::logic_error if the call is pending.
+  int http_status() const {
+    if (!completed()) throw std::logic_error{"the call is still pending: it has no status"};
+    return done() && !exists() ? 404 : http_status_of(result().kind, result().reason);
+  }
   /// Returns the log index that covers everything the request read or wrote. See outcome::index.
   log_index index() const { return result().index; }
   /// Returns outcome::age, the staleness of a read that is done.
@@ -161,6 +172,8 @@ class update {
   bool forbidden() const { return has_ended() && ending_->reason == message::Reason::FORBIDDEN; }
   /// Returns why the watch has ended, or an empty string.
   std::string error_message() const { return has_ended() ? ending_->text : std::string{}; }
+  /// Returns the rejected::code() with which the query has ended the watch, or an empty string.
+  std::string error_code() const { return has_ended() ? ending_->code : std::string{}; }
 
  private:
   capnp::AnyPointer::Reader state_;
@@ -187,7 +200,7 @@ class watch_handle {
 
 /// The functions that call and watch the receivers of a cluster. No function waits.
 ///
-/// A call is retried across failovers until the request timeout, and is executed at most once.
+/// A call is retried across failovers until its timeout, and is executed at most once.
 /// For a client outside the cluster, docs/write/client.md states the limits of this guarantee.
 /// Concurrent calls execute in any order.
 class caller {
@@ -195,8 +208,9 @@ class caller {
   /// Sends a `Request` to an entity or a plain actor, which may be a singleton. The reply type
   /// follows from the receiver's handler.
   /// @param to the receiver.
-  /// @param fill a function `fill(Request::Builder)` that writes the request.
-  /// @param options the consistency and durability options. Ignored for a plain actor.
+  /// @param fill a function `fill(Request::Builder)` that writes the request, or a
+  /// `Request::Reader` to copy.
+  /// @param options the options of the call. For a plain actor, only the timeout applies.
   template <class Request, class T, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill,
                                                  const submit_options& options) {
@@ -319,7 +333,7 @@ class caller {
   template <class Request, class Reply, class Fill>
   static detail::call_request make_request(detail::call_address to, Fill&& fill) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
-    fill(body->template initRoot<Request>());
+    detail::fill_root<Request>(*body, fill);
     return {std::move(to), capnp::Schema::from<Request>(), std::move(body),
             capnp::Schema::from<Reply>()};
   }

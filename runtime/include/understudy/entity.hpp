@@ -144,6 +144,9 @@ class answer {
   typename Reply::Reader reply() const { return run_->answer.reply.template getAs<Reply>(); }
   /// Returns why the message is not done, or an empty string if the message was handled.
   std::string error_message() const { return std::string{run_->answer.rejection}; }
+  /// Returns the rejected::code() of the receiver's rejection, or the code with which the
+  /// receiver's flow has failed. Returns an empty string if there is no such code.
+  std::string error_code() const { return std::string{run_->answer.error_code}; }
   /// Returns the key of the entity that answered, or an empty string for an effect.
   std::string key() const { return std::string{run_->answer.key}; }
 
@@ -232,11 +235,13 @@ class entity {
   /// several such tables. The result is valid until the handler returns.
   template <class Row>
   table_writer<Row> rows(std::string_view name = {}) {
+    (void)&detail::row_registration<State, Row>;
     return table_writer<Row>{run_->actions->table(capnp::Schema::from<Row>(), name)};
   }
   /// Returns the table for reading, in a `const` handler. See the other overload.
   template <class Row>
   table_reader<Row> rows(std::string_view name = {}) const {
+    (void)&detail::row_registration<State, Row>;
     return table_reader<Row>{run_->actions->table(capnp::Schema::from<Row>(), name)};
   }
 
@@ -289,6 +294,7 @@ class entity {
   typename Message::Builder timer(std::int64_t due_ms, std::string name = {}) {
     (void)&detail::message_use_registration<State>;
     (void)&detail::receipt_registration<State, Message>;
+    (void)&detail::timer_registration<State, Message>;
     return run_->actions
         ->add_outgoing(
             {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms})

@@ -5,10 +5,17 @@
 #include "runtime/service/principal.hpp"        // IWYU pragma: export
 #include "runtime/service/read_policy.hpp"      // IWYU pragma: export
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 namespace understudy {
+
+/// Returns the submit_options::idempotency_key that stands for `text`, such as the id of a form or
+/// of a webhook. The same text in the HTTP header `Idempotency-Key` is the same key. Returns 0,
+/// which means no key, only for an empty text.
+std::uint64_t idempotency_key(std::string_view text);
 
 /// The consistency, durability and deduplication options of one batch of requests.
 struct submit_options {
@@ -24,7 +31,7 @@ struct submit_options {
   /// timeout is then reported as rejected instead of unknown, because the batch cannot have changed
   /// anything.
   bool read_only = false;
-  /// A client-chosen key that deduplicates requests, or the hash of such a key. 0 means no key. A
+  /// A client-chosen key that deduplicates requests; see idempotency_key(). 0 means no key. A
   /// batch with a key must have exactly one request. Of all requests with the same key for the same
   /// entity or records, through any node, the service executes only the first and returns the
   /// cached reply for the rest. The guarantee lasts until the service forgets the key (the
@@ -39,10 +46,28 @@ struct submit_options {
   /// user of a client outside the cluster needs the permission to impersonate. Only entities have a
   /// caller, so a request to any other receiver is rejected with the reason `malformed`.
   std::optional<principal> on_behalf_of = {};
+  /// The longest time that the call waits for its outcome, up to five minutes. 0 selects the
+  /// request timeout. A node never retries for longer than the request timeout, so there a longer
+  /// time extends only the wait for a late reply. A write that has timed out may still be executed.
+  std::chrono::milliseconds timeout = {};
   /// @internal The HTTP header `Understudy-Retry-Age`, or 0 for a first attempt.
   std::uint32_t retry_age_ms = 0;
 
   friend bool operator==(const submit_options&, const submit_options&) = default;
 };
+
+namespace detail {
+
+/// @internal The longest submit_options::timeout, and the longest wait of an HTTP request.
+inline constexpr std::chrono::seconds call_timeout_max{300};
+
+/// @internal Returns the submit_options::timeout `own` if it is set and shorter than `usual`, and
+///   otherwise `usual`.
+constexpr std::chrono::milliseconds shortened_timeout(std::chrono::milliseconds usual,
+                                                      std::chrono::milliseconds own) {
+  return own.count() > 0 && own < usual ? own : usual;
+}
+
+}  // namespace detail
 
 }  // namespace understudy

@@ -53,10 +53,26 @@
 
 namespace understudy {
 
+namespace detail {
+/// @internal Returns `code`. Throws std::invalid_argument if it is no valid code of a rejection.
+std::string checked_error_code(std::string code);
+}  // namespace detail
+
 /// The exception that a handler throws to reject its request. The client receives the exception's
 /// message, and the handler's changes are discarded.
 struct rejected : std::runtime_error {
   using std::runtime_error::runtime_error;
+  /// Creates a rejection with a `text` for people, and a `code` that programs can test, as in
+  /// `rejected{"only 3 are left", "out_of_stock"}`.
+  /// @throws std::invalid_argument unless `code` has at most 64 letters, digits, '_', '-' and '.'.
+  rejected(const std::string& text, std::string code)
+      : std::runtime_error(text), code_(detail::checked_error_code(std::move(code))) {}
+
+  /// Returns the code, or an empty string if the rejection has none.
+  const std::string& code() const { return code_; }
+
+ private:
+  std::string code_;
 };
 
 /// The rejection that a handler throws if the caller may not make the request. The client receives

@@ -37,6 +37,8 @@ struct ending {
   bool is_cancelled = false;
   /// The steps that may have acted and were not undone, in the order in which they ran.
   std::vector<std::string> not_undone = {};
+  /// The code that belongs to `reason`, or an empty string. See rejected::code().
+  std::string code = {};
 
   /// Returns true if all steps have succeeded.
   bool done() const { return step.empty(); }
@@ -114,10 +116,13 @@ class steps : public entity<State> {
   /// continues with that work. If the step has already ended, the work is dropped.
   void retry() { control().retry(); }
   /// Fails the running step when the handler returns. In a handler that is no part of the step, the
-  /// call is a cancellation, which a final step refuses.
+  /// call is a cancellation, which a final step refuses. `reason` and `code` reach finished(), and
+  /// the answer of the entity that awaits this flow. See rejected::code().
   /// @throws rejected in the handler of a request or a message, if no step is running or the
   /// cancellation is refused.
-  void fail(std::string reason) { control().fail(std::move(reason)); }
+  void fail(std::string reason, std::string code = {}) {
+    control().fail(std::move(reason), detail::checked_error_code(std::move(code)));
+  }
   /// Keeps the running step from ending by itself, so that it waits for next() or fail().
   void wait() { control().wait(); }
   /// Makes the running handler a part of the step `name`.

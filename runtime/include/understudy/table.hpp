@@ -177,6 +177,13 @@ class table_writer : public table_reader<Row> {
   typename Row::Builder edit(text_view key) const {
     return this->access().edit(key).template getAs<Row>();
   }
+  /// Sets the row `key` to a copy of `value`, and returns the Builder of the copy. Earlier Readers
+  /// and Builders keep referring to the replaced row.
+  typename Row::Builder edit(text_view key, typename Row::Reader value) const {
+    auto root = this->access().replace(key);
+    root.template setAs<Row>(value);
+    return root.template getAs<Row>();
+  }
   /// Adds a row whose key is higher than all earlier results of next_key(), and returns its
   /// Builder.
   typename Row::Builder append() const { return edit(next_key()); }

@@ -6,23 +6,25 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
                                            kj::TimePoint deadline,
                                            std::function<void()> on_accepted) {
   on_accepted_ = std::move(on_accepted);
-  const auto timed_out = [this, &access] {
+  const auto timeout = timeout_of(call_, access);
+  const auto timed_out = [this, timeout] {
     return abandon(message::Reason::TIMED_OUT, "request timed out after " +
-                                                   std::to_string(access.timeout.count()) + " ms" +
+                                                   std::to_string(timeout.count()) + " ms" +
                                                    (last_error_.empty() ? "" : ": " + last_error_));
   };
   // Under a backlog, every call would otherwise start just before its deadline and end in doubt.
-  const auto needed = std::min(access.attempt_timeout, access.timeout / 2);
+  const auto needed = std::min(access.attempt_timeout, timeout / 2);
   // The timer's now() does not advance while a callback runs.
   const auto now = kj::systemPreciseMonotonicClock().now();
   if (now + needed.count() * kj::MILLISECONDS >= deadline)
     return abandon(
         message::Reason::OVERLOADED,
-        "the call spent most of its timeout of " + std::to_string(access.timeout.count()) +
+        "the call spent most of its timeout of " + std::to_string(timeout.count()) +
             " ms in the client's queue; wait for earlier calls before making more calls");
+  const bool is_impatient = timeout < std::min(access.timeout, access.attempt_timeout);
   return attempt_until_final(pool, access)
-      .exclusiveJoin(pool.timer().atTime(deadline).then([this, &pool, timed_out] {
-        if (at_.is_sent) pool.report_failure(at_.node);
+      .exclusiveJoin(pool.timer().atTime(deadline).then([this, &pool, timed_out, is_impatient] {
+        if (at_.is_sent && !is_impatient) pool.report_failure(at_.node);
         return timed_out();
       }));
 }

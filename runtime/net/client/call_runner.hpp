@@ -11,6 +11,12 @@
 
 namespace understudy::outside {
 
+/// Returns the time that `call` may take.
+inline std::chrono::milliseconds timeout_of(const encoded_call& call,
+                                            const cluster_access& access) {
+  return call.options.timeout.count() > 0 ? call.options.timeout : access.timeout;
+}
+
 class call_runner {
  public:
   call_runner(encoded_call call, capnp::StructSchema reply)

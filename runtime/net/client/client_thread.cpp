@@ -44,6 +44,7 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   // A request without a key may be for a singleton, which only the service directory can tell.
   if (request.to.receiver_class != nullptr && !(request.body && request.to.key.empty()))
     detail::check_entity_key(request.to.key);
+  detail::check_timeout(request.options.timeout);
   encoded_call call{.to = request.to, .options = request.options};
   if (!request.body) return call;
   if (request.resume) detail::check_request_id(call.resumed = *request.resume);
@@ -107,8 +108,8 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
   if (waiting_.size() >= waiting_calls_max || waiting_bytes_ + bytes > waiting_bytes_max)
     return reject(message::Reason::OVERLOADED,
                   "the client's queue is full; wait for earlier calls before making more calls");
-  const auto deadline =
-      kj::systemPreciseMonotonicClock().now() + access_.timeout.count() * kj::MILLISECONDS;
+  const auto deadline = kj::systemPreciseMonotonicClock().now() +
+                        timeout_of(*call, access_).count() * kj::MILLISECONDS;
   // While other calls wait, either a wakeup is pending or the end of a running call starts the
   // next.
   if (waiting_.empty()) wake();

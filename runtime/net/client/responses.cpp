@@ -89,11 +89,12 @@ attempt_result interpret_failure(const http_response& response) {
              "the response with HTTP status " + std::to_string(status) +
                  " is not from a node; check the admin address"},
             true};
+  auto code = string_of(member_of(body, "code"));
   const auto reason_or = [&](Reason fallback) {
     return reason_named(string_of(member_of(body, "reason")), fallback);
   };
   if (status == 410 && string_of(member_of(body, "outcome")) == "cancelled")
-    return {{outcome_kind::cancelled, Reason::NONE, std::move(text)}};
+    return {{.kind = outcome_kind::cancelled, .text = std::move(text), .code = std::move(code)}};
   const bool is_rejected = string_of(member_of(body, "outcome")) == "rejected";
   // 408: the request arrived too slowly. 421: another node has the address. 429: too many requests.
   if (status == 408 || status == 421 || status == 429 || (status == 503 && is_rejected)) {
@@ -107,8 +108,9 @@ attempt_result interpret_failure(const http_response& response) {
   if (status == 403 && string_of(member_of(body, "outcome")) == "unknown")
     return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}};
   if ((status >= 400 && status < 500) || (status == 507 && is_rejected))
-    return final_rejection(reason_or(status == 404 ? Reason::UNKNOWN_TYPE : Reason::MALFORMED),
-                           std::move(text));
+    return {
+        call_outcome::rejected(reason_or(status == 404 ? Reason::UNKNOWN_TYPE : Reason::MALFORMED),
+                               std::move(text), std::move(code))};
   return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}, true};
 }
 

@@ -61,8 +61,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_link_data(node_id node);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
-  void set_current_handler(const char* label) override {
-    stall_detector_.set_current_handler(label);
+  void set_current_handler(const char* label, std::string_view key) override {
+    stall_detector_.set_current_handler(label, key);
   }
   void set_incarnation(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;

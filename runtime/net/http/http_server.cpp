@@ -14,7 +14,6 @@
 
 #include <kj/async-unix.h>
 #include <kj/compat/http.h>
-#include <kj/compat/url.h>
 
 #include <algorithm>
 #include <array>
@@ -225,28 +224,6 @@ bool has_header_token(const http_headers& headers, std::string_view name, std::s
   return false;
 }
 
-/// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces
-/// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
-bool decode_target(kj::StringPtr target, http_request& request) {
-  const bool is_absolute = !target.startsWith("/");
-  const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
-  KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
-    const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
-    if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
-    for (const auto& segment : url->path) {
-      request.path += '/';
-      for (const char c : segment) {
-        if (c == '/') request.encoded_slashes.push_back(request.path.size());
-        request.path += c;
-      }
-    }
-    if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
-    for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
-    return true;
-  }
-  return false;
-}
-
 /// The facts about a client that hold for the whole connection.
 struct http_client_identity {
   std::string peer;
@@ -290,15 +267,6 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
                              : "the user or the secret is unknown; check `users list`");
   response.headers = login_challenge();
   return response;
-}
-
-/// Returns a complete stream that makes a browser reconnect after a second. `reason` is one line of
-/// JSON.
-http_response stale_stream_response(const std::string& reason) {
-  return {200,
-          "retry: 1000\n\nevent: stale\ndata: " + reason + "\n\n",
-          "text/event-stream",
-          {{"Cache-Control", "no-store"}}};
 }
 
 /// Serves one client. KJ's server parses the requests and calls request() for one request at a
@@ -364,7 +332,7 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
                             Response& response) override {
     is_head_ = method == kj::HttpMethod::HEAD;
     request_ = {is_head_ ? "GET" : kj::str(method).cStr(), "", "", {}, copy_headers(headers)};
-    if (!decode_target(target, request_))
+    if (!decode_target(target.cStr(), request_))
       return channel_.fail(http_error(400, "the URL is malformed"));
     cors_ = settings_.cors_headers_for(request_);
     is_watch_ = method == kj::HttpMethod::GET && is_service_request(request_) &&

@@ -4,6 +4,7 @@
 #include "runtime/net/http/kj_support.hpp"
 
 #include <kj/compat/http.h>
+#include <kj/compat/url.h>
 #include <kj/encoding.h>
 
 #include <algorithm>
@@ -40,11 +41,12 @@ http_response http_error(int status, std::string_view text) {
 }
 
 http_response http_failure(int status, const char* outcome, const std::string& reason,
-                           std::string_view text) {
+                           std::string_view text, const std::string& code) {
   return {status, make_json<message::HttpOutcome>([&](auto out) {
             out.setOutcome(outcome);
             out.setReason(reason);
             out.setText(std::string{text});
+            if (!code.empty()) out.setCode(code);
           })};
 }
 
@@ -53,6 +55,13 @@ http_response http_status(int status, const char* word, const std::string& warni
             out.setStatus(word);
             if (!warning.empty()) out.setWarning(warning);
           })};
+}
+
+http_response stale_stream_response(const std::string& reason) {
+  return {200,
+          "retry: 1000\n\nevent: stale\ndata: " + reason + "\n\n",
+          "text/event-stream",
+          {{"Cache-Control", "no-store"}}};
 }
 
 bool is_open_to_all(const http_request& request) {
@@ -111,6 +120,26 @@ std::string encode_target(const http_request& request) {
   for (const auto& [name, value] : request.query)
     target += std::exchange(separator, '&') + percent_encode(name) + '=' + percent_encode(value);
   return target;
+}
+
+bool decode_target(const char* target, http_request& request) {
+  const bool is_absolute = target[0] != '/';
+  const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
+  KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {
+    const auto copy = [](const kj::String& text) { return std::string{text.cStr(), text.size()}; };
+    if (is_absolute) request.headers.insert_or_assign("Host", copy(url->host));
+    for (const auto& segment : url->path) {
+      request.path += '/';
+      for (const char c : segment) {
+        if (c == '/') request.encoded_slashes.push_back(request.path.size());
+        request.path += c;
+      }
+    }
+    if (url->hasTrailingSlash || url->path.empty()) request.path += '/';
+    for (const auto& each : url->query) request.query.emplace(copy(each.name), copy(each.value));
+    return true;
+  }
+  return false;
 }
 
 std::string serialize_http(const http_response& response) {

@@ -36,6 +36,8 @@ struct http_request {
   /// The ascending positions in `path` of the slashes that were sent as %2F, which belong to a
   /// segment and separate nothing. The server sets the positions.
   std::vector<std::size_t> encoded_slashes = {};
+  /// True if the program that embeds the node has passed the request on. See local_http_server.hpp.
+  bool is_from_program = false;
 };
 
 struct http_response {
@@ -49,9 +51,12 @@ struct http_response {
 http_response http_error(int status, std::string_view text);
 /// Returns a response with a message::HttpOutcome. `outcome` is "rejected" or "unknown".
 http_response http_failure(int status, const char* outcome, const std::string& reason,
-                           std::string_view text);
+                           std::string_view text, const std::string& code = {});
 /// Returns a response with the body {"status":"WORD"}, and with `warning` unless that is empty.
 http_response http_status(int status, const char* word, const std::string& warning = {});
+/// Returns a complete stream that makes a browser reconnect after a second. `reason` is one line of
+/// JSON.
+http_response stale_stream_response(const std::string& reason);
 
 /// Returns true for the health probes and the list of node keys, which never need a login.
 bool is_open_to_all(const http_request& request);
@@ -67,6 +72,9 @@ http_headers login_challenge();
 const char* reason_phrase(int status);
 /// Returns the percent-encoded path and query of `request`.
 std::string encode_target(const http_request& request);
+/// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces
+/// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
+bool decode_target(const char* target, http_request& request);
 
 /// Returns `response` in wire format, as the last response of a connection.
 std::string serialize_http(const http_response& response);

@@ -88,7 +88,7 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
   explicit busy_heartbeat_port(std::shared_ptr<incarnation> process)
       : incarnation_(std::move(process)) {}
 
-  void set_current_handler(const char* label) override {
+  void set_current_handler(const char* label, std::string_view) override {
     incarnation_->handler_label = label;
     incarnation_->handler_started_at = incarnation_->sim->now();
     if (label != nullptr && incarnation_->handler_delay > duration{})

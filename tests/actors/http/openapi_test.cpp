@@ -1,5 +1,7 @@
 // Tests the JSON schemas of the OpenAPI document. tests/system/orders/openapi_test.py checks real
 // responses.
+#include <understudy/entity.hpp>
+
 #include "actors/http/openapi.hpp"
 
 #include <gtest/gtest.h>
@@ -35,6 +37,18 @@ TEST(OpenApi, DescribesUnionsGroupsRenamedFieldsAndRecursion) {
   EXPECT_EQ(at("Everything.Inner/required"), R"(["other_name"])");
   EXPECT_EQ(at("Everything/properties/pay/properties/split/oneOf"),
             R"([{"$ref":"#/components/schemas/Everything"},{"type":"null"}])");
+}
+
+struct waiting_room : entity<json_test::Everything> {
+  using requests = list<json_test::Everything>;
+  void on(json_test::Everything::Reader, responder<no_reply>) {}
+};
+
+TEST(OpenApi, RequiresTheIdOfAnAcceptedRequestAndHasTheCodeOfARejection) {
+  const auto document = openapi_document("program", "", {service{"s"}.add<waiting_room>("room")});
+  const auto schemas = nlohmann::json::parse(document)["components"]["schemas"];
+  EXPECT_EQ(schemas.at("AcceptedRequest").at("required").dump(), R"(["outcome","id"])");
+  EXPECT_TRUE(schemas.at("HttpOutcome").at("properties").contains("code"));
 }
 
 }  // namespace

@@ -62,6 +62,18 @@ TEST_F(StallDetector, ReportsTheSlowHandler) {
   EXPECT_THAT(log->lines[1], HasSubstr("slow_handler handler=\"Add of kv\" took_ms=1"));
 }
 
+TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {
+  for (const auto& key : {std::string{"lot-7"}, std::string(65, 'k')}) {
+    detector.set_current_handler("Bid to auction", key);
+    check_repeatedly_for(200ms);
+  }
+  detector.set_current_handler(nullptr);
+  advance_and_check();
+  ASSERT_EQ(log->lines.size(), 2u);
+  EXPECT_THAT(log->lines[0], HasSubstr("auction\" key=lot-7 took_ms="));
+  EXPECT_THAT(log->lines[1], HasSubstr(" key=" + std::string(64, 'k') + "... took_ms="));
+}
+
 // On a busy machine, the detector's own thread runs late. A short handler that happens to be
 // running at that time must not be reported.
 TEST_F(StallDetector, DoesNotBlameAHandlerForItsOwnDelay) {

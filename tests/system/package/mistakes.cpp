@@ -32,6 +32,12 @@ struct with_unlisted_answer : understudy::entity<Ticket> {
   void on(understudy::answer<Buy>) {}
 };
 
+struct with_unlisted_handler : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  void on(Hold::Reader) {}
+  void on(Buy::Reader, Receipt::Builder) {}
+};
+
 struct with_responder : understudy::entity<Ticket> {
   using requests = understudy::list<Hold>;
   void on(Hold::Reader, understudy::responder<Ticket>) const {}
@@ -91,6 +97,7 @@ void add_wrong_entities(understudy::service& s) {
   s.add<with_wrong_reply_type>("i");
   s.add<with_public_answer>("j");
   s.add<with_listed_reader>("k");
+  s.add<with_unlisted_handler>("l");
 }
 
 void add_wrong_record_handlers(understudy::service& s) {

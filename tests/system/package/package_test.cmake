@@ -38,6 +38,7 @@ set(expected_errors
     "the receiver does not list this message"
     "the class receives nothing"
     "does not list that answer"
+    "does not list that M in"
     "a const handler cannot reply later with a responder"
     "a handler returns void and is not a coroutine"
     "the second parameter of a handler is Reply::Builder"

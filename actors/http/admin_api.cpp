@@ -8,6 +8,7 @@
 #include "actors/http/backup_api.hpp"
 #include "actors/http/leaders_api.hpp"
 #include "actors/http/nodes_api.hpp"
+#include "actors/http/openapi.hpp"
 #include "actors/http/operator_api.hpp"
 #include "actors/http/settings_api.hpp"
 #include "actors/http/token_api.hpp"
@@ -205,9 +206,12 @@ std::vector<route> admin_api::client_routes() const {
   const auto execute = std::bind_front(&admin_api::call_service, this);
   const auto list = [this](const routed_request& listing) {
     const auto* owner = find_service(listing.names[0]);
-    if (owner == nullptr || owner->find(listing.names[1]) == nullptr)
-      return list_entity_keys(listing);
-    reject_call(listing, 405, "send requests with POST and a JSON body");
+    if (owner != nullptr && owner->find(listing.names[1]) != nullptr)
+      return reject_call(listing, 405, "send requests with POST and a JSON body");
+    // No handler could refuse the list, and keys are often the names of the end users.
+    if (listing.access.is_program())
+      return reject_call(listing, 403, "the keys are not public; list them at the admin address");
+    list_entity_keys(listing);
   };
   const auto describe = [this](const routed_request& asked) {
     asked.reply.send({.body = describe_services(*node_, services_, service_configs_),
@@ -311,6 +315,12 @@ void admin_api::add_page(const std::string& path, http_response response) {
   auto options = route::some_keys | route::end_users;
   if (!path.starts_with("/api/")) options |= route::any_parameters;
   routes_.push_back({"GET", path, user_role::read, send, {}, {}, options});
+}
+
+void admin_api::keep_only_public_paths() {
+  std::erase_if(routes_, [](const route& row) {
+    return !row.path.starts_with("/api/v1/services/{service}/") && row.path != openapi_path;
+  });
 }
 
 void admin_api::handle(http_request request, const http_reply& reply) const {

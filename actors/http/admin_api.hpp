@@ -44,6 +44,10 @@ class admin_api {
   /// frame the page, which prevents clickjacking.
   void add_page(const std::string& path, http_response response);
 
+  /// Removes all paths except those of the services' clients and the OpenAPI document. Call before
+  /// the first request.
+  void keep_only_public_paths();
+
   const std::vector<route>& routes() const { return routes_; }
 
   /// Handles one request of the http_server. This object must outlive the server.

@@ -342,7 +342,8 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
       count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
       return reply.send(*refusal);
     }
-  const auto caller = ++last_caller_;
+  // The program's requests have a batcher of their own, whose numbers must differ from the port's.
+  const auto caller = ++last_caller_ | (access.is_program() ? std::uint64_t{1} << 62 : 0);
   reply.on_disconnect([node = node_.get(), service_name, caller] {
     understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
   });

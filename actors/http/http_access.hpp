@@ -23,7 +23,10 @@ class http_access {
  public:
   /// `node` must outlive this object.
   http_access(const node_context& node, const http_request& request)
-      : node_(&node), client_(request.client), peer_(request.peer) {}
+      : node_(&node),
+        client_(request.client),
+        peer_(request.peer),
+        is_program_(request.is_from_program) {}
 
   /// Determines caller() from the user and the headers of `request`.
   /// @returns the refusal if the headers are invalid or the user may not impersonate.
@@ -32,6 +35,10 @@ class http_access {
   const principal& caller() const { return caller_; }
   /// Returns true if the request names an end user.
   bool is_impersonating() const { return is_impersonating_; }
+
+  /// Returns true if the embedding program has passed the request on. The program needs no login,
+  /// has the role `write`, and may name any end user.
+  bool is_program() const { return is_program_; }
 
   /// Returns true if the client has the role `needed` for all keys.
   bool allows(user_role needed) const { return rights()->allows(needed); }
@@ -67,6 +74,7 @@ class http_access {
   const node_context* node_;
   login client_;
   std::string peer_;
+  bool is_program_;
   principal caller_;
   bool is_impersonating_ = false;
 };

@@ -5,7 +5,6 @@
 #include <kj/encoding.h>
 #include <openssl/hmac.h>
 
-#include <charconv>
 #include <csignal>
 #include <iostream>
 
@@ -15,75 +14,65 @@ namespace payments {
 namespace {
 
 namespace us = understudy;
+using namespace std::chrono_literals;
 
-struct ledger : us::entity<Sum> {
-  using messages = us::list<Credit>;
-
-  void on(Credit::Reader credit) { edit().setCents(read().getCents() + credit.getCents()); }
-};
-
-/// Credit is no public request, so only this program can send it.
-struct account : us::entity<Sum> {
-  using messages = us::list<Credit>;
+struct account : us::entity<Account> {
+  using requests = us::list<Balance, Spend>;  // Customers send these, through serve().
+  using messages = us::list<Credit>;          // Only this program can send a Credit.
 
   void on(Credit::Reader credit) {
-    if (caller().name != key()) throw us::forbidden{"the account belongs to somebody else"};
     edit().setCents(read().getCents() + credit.getCents());
     edit().setCount(read().getCount() + 1);
-    send<Credit>(us::ref<ledger>{"all"}).setCents(credit.getCents());
+  }
+  void on(Spend::Reader spend) {
+    if (caller().name != key()) throw us::forbidden{};
+    if (spend.getCents() > read().getCents()) throw us::rejected{"not enough money", "low_balance"};
+    edit().setCents(read().getCents() - spend.getCents());
+  }
+  void on(Balance::Reader, Account::Builder balance) const {
+    if (caller().name != key()) throw us::forbidden{};
+    balance.setCents(read().getCents());
+    balance.setCount(read().getCount());
   }
 };
 
 us::service payment_service() {
-  return us::service{"payments"}.add<account>("account").add<ledger>("ledger");
+  return us::service{"payments"}.add<account>("account");
 }
 
-/// Returns the HMAC-SHA256 of `body` in hexadecimal digits.
-std::string signature_of(const std::string& body, const std::string& secret) {
+/// Returns true if X-Signature is the HMAC-SHA256 of the body, in hexadecimal digits.
+bool is_signed(const httplib::Request& request, const std::string& secret) {
   unsigned char digest[32];
   HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
-       reinterpret_cast<const unsigned char*>(body.data()), body.size(), digest, nullptr);
-  return kj::encodeHex({digest, sizeof digest}).cStr();
-}
-
-/// Handles a form such as `event=17&customer=ann&cents=250`. The sender repeats a webhook until the
-/// status is below 500, and the signature makes such a retry idempotent.
-int on_webhook(us::embedded_node& node, const httplib::Request& request,
-               const std::string& secret) {
-  const auto expected = signature_of(request.body, secret);
+       reinterpret_cast<const unsigned char*>(request.body.data()), request.body.size(), digest,
+       nullptr);
   const auto given = request.get_header_value("X-Signature");
-  if (given.size() != expected.size() ||
-      CRYPTO_memcmp(given.data(), expected.data(), given.size()) != 0)
-    return 401;
-  httplib::Params
-      form;  // The request's own parameters include those of the URL, which are not signed.
-  httplib::detail::parse_query_text(request.body, form);
-  if (form.count("customer") != 1 || form.count("cents") != 1) return 400;
-  const auto &customer = form.find("customer")->second, &amount = form.find("cents")->second;
-  std::uint32_t cents = 0;
-  if (std::from_chars(amount.data(), amount.data() + amount.size(), cents).ec != std::errc{})
-    return 400;
-
-  const us::submit_options options{
-      .idempotency_key = std::stoull(expected.substr(0, 16), nullptr, 16),
-      .on_behalf_of = us::principal{customer}};
-  const auto result =
-      node.call<Credit>(
-              us::ref<account>{customer}, [&](auto credit) { credit.setCents(cents); }, options)
-          .wait();
-  return result.done() ? 200 : 503;
+  return given.size() == 64 && CRYPTO_memcmp(given.data(), kj::encodeHex(digest).cStr(), 64) == 0;
 }
 
-void show_account(us::embedded_node& node, const std::string& customer,
-                  httplib::Response& response) {
-  const auto own = node.read(us::ref<account>{customer});  // Both reads run at the same time.
-  const auto all = node.read(us::ref<ledger>{"all"});
-  response.status = own.wait().done() && all.wait().done() ? 200 : 503;
-  if (response.status != 200) return;
-  response.set_content("<h1>" + customer + "</h1><p>" + std::to_string(own.reply().getCount()) +
-                           " payments, " + std::to_string(own.reply().getCents()) + " of " +
-                           std::to_string(all.reply().getCents()) + " cents</p>\n",
-                       "text/html");
+/// The sender repeats a webhook until the status is below 500. The key makes that safe.
+int on_webhook(us::embedded_node& node, const std::string& body) {
+  capnp::MallocMessageBuilder memory;
+  auto credit = memory.initRoot<Credit>();
+  if (!us::from_json(body, credit)) return 400;
+  const us::ref<account> to{credit.asReader().getCustomer()};
+  const us::submit_options options{.idempotency_key = us::idempotency_key(body), .timeout = 2s};
+  return node.call<Credit>(to, credit.asReader(), options).wait().http_status();
+}
+
+/// Passes a request to the node. A login proxy in front of this server sets X-Forwarded-User.
+void on_api(us::embedded_node& node, const httplib::Request& in, httplib::Response& out) {
+  const us::principal user{in.get_header_value("X-Forwarded-User")};
+  const auto exchange =
+      node.serve({in.method, in.target, {in.headers.begin(), in.headers.end()}, in.body}, user);
+  const auto response = exchange.wait();
+  out.status = response.status;
+  out.headers.insert(response.headers.begin(), response.headers.end());
+  if (!response.is_stream) return out.set_content(response.body, response.content_type);
+  out.set_chunked_content_provider(response.content_type, [exchange](auto, auto& sink) {
+    const auto events = exchange.read_events();
+    return !events.empty() && sink.write(events.data(), events.size());
+  });
 }
 
 int serve(const std::string& config_file, const std::string& name, int port,
@@ -107,11 +96,10 @@ int serve(const std::string& config_file, const std::string& name, int port,
            }}};
   httplib::Server web;
   web.Post("/webhook", [&](const auto& request, auto& response) {
-    response.status = on_webhook(node, request, secret);
+    response.status = is_signed(request, secret) ? on_webhook(node, request.body) : 401;
   });
-  web.Get("/account/([a-z]+)", [&](const auto& request, auto& response) {
-    show_account(node, request.matches[1], response);
-  });
+  const auto api = std::bind_front(on_api, std::ref(node));
+  web.Get("/api/v1/.*", api).Post("/api/v1/.*", api).Delete("/api/v1/.*", api);
   if (!web.bind_to_port("127.0.0.1", port))
     throw std::runtime_error{"cannot listen on port " + std::to_string(port)};
   const std::jthread listener{[&] { web.listen_after_bind(); }};
@@ -120,7 +108,8 @@ int serve(const std::string& config_file, const std::string& name, int port,
   int received = 0;
   sigwait(&signals, &received);
   web.stop();
-  return has_failed ? 1 : 0;  // The node's destructor hands over its leaderships.
+  node.stop();  // Hands over the leaderships, and ends the streams for which `listener` waits.
+  return has_failed ? 1 : 0;
 }
 
 }  // namespace

@@ -2,5 +2,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("payments");
 
-struct Sum { cents @0 :UInt64; count @1 :UInt32; }  # The state of an account, and of the ledger.
-struct Credit { cents @0 :UInt32; }
+struct Account { cents @0 :UInt64; count @1 :UInt32; }
+struct Credit { event @0 :UInt64; customer @1 :Text; cents @2 :UInt32; }  # The body of a webhook.
+struct Spend { cents @0 :UInt32; }
+struct Balance {}

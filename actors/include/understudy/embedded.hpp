@@ -10,12 +10,14 @@
 
 #include <understudy/app.hpp>
 #include <understudy/caller.hpp>
+#include <understudy/json.hpp>  // IWYU pragma: export
 
 #include <chrono>
 #include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -54,6 +56,74 @@ struct embedded_node_options {
   std::function<void(const std::string& reason)> on_failure = {};
 };
 
+/// An HTTP request that the program's own web server has received. See embedded_node::serve().
+struct served_request {
+  /// The method, such as "POST".
+  std::string method = "GET";
+  /// The path and the query as the client has sent them, without decoding, such as
+  /// "/api/v1/services/shop/cart/ann/Put?acknowledge=all".
+  std::string target = {};
+  /// The client's headers. The case of a name does not matter.
+  std::multimap<std::string, std::string> headers = {};
+  /// The whole body, of at most 1 MiB.
+  std::string body = {};
+};
+
+/// The response that the program's own web server must send.
+struct served_response {
+  /// The HTTP status, such as 200.
+  int status = 0;
+  /// The value of the header Content-Type.
+  std::string content_type = {};
+  /// The other headers, such as Location. The web server adds those that frame the body.
+  std::map<std::string, std::string> headers = {};
+  /// The whole body, unless `is_stream` is true.
+  std::string body = {};
+  /// True if the body is a stream of server-sent events. See served_exchange::read_events().
+  bool is_stream = false;
+};
+
+class local_exchange;
+
+/// A handle to one request of embedded_node::serve(). Any thread may use the handle, also after the
+/// node has stopped. All copies refer to the same request. Destroying the last copy calls cancel(),
+/// unless a callback waits.
+///
+/// A callback runs exactly once, on the node's thread for callbacks, unless a later callback of the
+/// same function replaces it. After the node has stopped, a callback runs at once.
+class [[nodiscard]] served_exchange {
+ public:
+  /// @internal Wraps `exchange`. `check_may_block` throws on the threads that must not wait.
+  served_exchange(const std::shared_ptr<local_exchange>& exchange,
+                  std::function<void()> check_may_block);
+
+  /// Blocks until the response is known, and returns it. Every request gets a response in bounded
+  /// time, even if the node stops or a handler never returns.
+  /// @throws std::logic_error in a callback or a handler, which must use then().
+  served_response wait() const;
+  /// Calls `f` with the response, once it is known.
+  void then(std::function<void(served_response)> f) const;
+
+  /// Blocks until a stream has new events, and returns them as bytes to send. Returns an empty
+  /// string at the end of the stream. An idle stream has a comment every 5 s, whose failed write
+  /// tells the web server that the client has left. While the program does not read, the node holds
+  /// further events back.
+  /// @throws std::logic_error in a callback or a handler, which must use the other overload.
+  std::string read_events() const;
+  /// Calls `f` once, with the next result of the other overload. Call again after sending the
+  /// bytes.
+  void read_events(std::function<void(std::string)> f) const;
+
+  /// Tells the node that the client has left. Ends a stream, and withdraws a request that still
+  /// waits for its turn. A request without a response gets one at once, whose status is 504 if the
+  /// request may have been executed. An open request stays open, and gets status 202.
+  void cancel() const;
+
+ private:
+  std::shared_ptr<local_exchange> exchange_;
+  std::function<void()> check_may_block_;
+};
+
 /// Runs one node, and is a thread-safe `caller` that needs neither HTTP nor JSON. Like a plain
 /// actor, the program reaches private messages and states, and may act for any end user.
 ///
@@ -77,6 +147,13 @@ class embedded_node final : public caller {
   /// checks once.
   /// @returns the reason why the node is not ready.
   status wait_until_ready(std::chrono::milliseconds timeout);
+  /// Handles an HTTP request of the program's own web server as the node's `admin` address would,
+  /// which the node need not have. Does not block. Serves only the public requests, reads and
+  /// watches below /api/v1/services/, and /api/v1/openapi.json.
+  /// @param request the request, with all headers of the client.
+  /// @param end_user the user whom the program has authenticated, and whom an entity's handler sees
+  ///   as `caller()`. The node checks no login of its own.
+  served_exchange serve(served_request request, std::optional<principal> end_user = {});
   /// Hands over the node's leaderships, ends the watches, completes the pending calls, and releases
   /// the ports and the data directory. Later calls are rejected. If a handler never returns, gives
   /// up after 20 s, and releases nothing. Any thread may call stop(), also repeatedly.

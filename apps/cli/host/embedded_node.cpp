@@ -10,6 +10,7 @@
 #include "apps/cli/host/node_runner.hpp"
 #include "runtime/config/program_state.hpp"
 #include "runtime/net/descriptor_budget.hpp"
+#include "runtime/net/http/local_http_server.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/posix/quiet_thread.hpp"
 
@@ -97,6 +98,28 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     return phase_ != phase::running || failure_;
   }
 
+  void serve(http_request request, const std::shared_ptr<local_exchange>& client) {
+    const std::lock_guard lock{http_mutex_};  // `client` has no callback yet, so none runs here.
+    http_ ? http_->submit(std::move(request), client) : client->respond(not_serving_response());
+  }
+
+  void on_actors_started(node_assembly& assembly, const node_ptr& node) override {
+    const auto api = assembly.make_api(node);
+    api->keep_only_public_paths();
+    const std::lock_guard lock{http_mutex_};
+    http_ = std::make_unique<local_http_server>(
+        [api](http_request request, const http_reply& reply) {
+          api->handle(std::move(request), reply);
+        },
+        node);
+  }
+  /// The gateways refer to the API's services, so the server may be destroyed only now.
+  void on_actors_exited() override {
+    std::unique_lock lock{http_mutex_};
+    const auto ended = std::move(http_);
+    lock.unlock();
+  }
+
   int request_descriptor() const override { return is_stopping_ ? -1 : stop_requested_.fd(); }
   bool take_stop_request(const event_logger&) override {
     return is_cancelled(request_descriptor()) && !std::exchange(is_stopping_, true);
@@ -115,6 +138,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     const bool is_reported = was_up_ && options_.on_failure;
     lock.unlock();
     calls->close("the node has failed: " + reason);
+    if (const std::lock_guard serving{http_mutex_}; http_) http_->stop();
     if (is_reported) calls->post_callback([this, reason] { options_.on_failure(reason); });
     stop_requested_.notify();
   }
@@ -222,6 +246,9 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   std::optional<std::string> failure_;
   std::thread node_thread_;
 
+  std::mutex http_mutex_;
+  std::unique_ptr<local_http_server> http_;  ///< Null while the node's actors do not run.
+
   std::mutex join_mutex_;
   std::thread callback_thread_;
 
@@ -256,6 +283,17 @@ status embedded_node::wait_until_ready(std::chrono::milliseconds timeout) {
 
 void embedded_node::stop() {
   runner_->stop();
+}
+
+served_exchange embedded_node::serve(served_request request, std::optional<principal> end_user) {
+  const auto calls = runner_->calls;
+  const auto exchange =
+      std::make_shared<local_exchange>(std::bind_front(&embedded_transport::post_or_run, calls));
+  if (auto parsed = exchange->parse({std::move(request.method), std::move(request.target),
+                                     std::move(request.headers), std::move(request.body),
+                                     std::move(end_user)}))
+    runner_->serve(std::move(*parsed), exchange);
+  return served_exchange{exchange, [calls] { calls->check_may_block(); }};
 }
 
 detail::call_transport& embedded_node::transport() {

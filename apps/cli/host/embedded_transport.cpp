@@ -176,12 +176,11 @@ app_actor embedded_transport::make_host(std::vector<reported_service> services) 
 // -- The program's threads
 
 std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_request request) {
-  const auto state = std::make_shared<detail::call_state>([self = shared_from_this()](
-                                                              detail::call_state& call) {
-    if (self->is_on_event_loop() || self->is_in_callback())
-      throw std::logic_error{"wait() would block the node: use then() in a callback or a handler"};
-    call.block();
-  });
+  const auto state =
+      std::make_shared<detail::call_state>([self = shared_from_this()](detail::call_state& call) {
+        self->check_may_block();
+        call.block();
+      });
   pending_call call{state,
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
                     request.options.read_only, request.resume.value_or("")};
@@ -212,6 +211,11 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
   if (waiting_.empty()) post(host_, take_calls{});
   waiting_.emplace_back(last_call_, std::move(request));
   return state;
+}
+
+void embedded_transport::check_may_block() const {
+  if (is_on_event_loop() || is_in_callback())
+    throw std::logic_error{"wait() would block the node: use then() in a callback or a handler"};
 }
 
 void embedded_transport::start_watch(std::shared_ptr<detail::watch_state> watch) try {
@@ -286,6 +290,16 @@ void embedded_transport::post_callback(std::function<void()> callback) {
   if (!are_callbacks_ending_) callbacks_.push_back(std::move(callback));
   lock.unlock();
   has_callbacks_.notify_one();
+}
+
+void embedded_transport::post_or_run(std::function<void()> callback) {
+  std::unique_lock lock{mutex_};
+  if (!are_callbacks_ending_) {
+    callbacks_.push_back(std::move(callback));
+    return has_callbacks_.notify_one();
+  }
+  lock.unlock();
+  callback();
 }
 
 void embedded_transport::end_callbacks() {

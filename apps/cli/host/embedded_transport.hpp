@@ -42,6 +42,10 @@ class embedded_transport final : public detail::call_transport,
   void run_callbacks();
   /// Queues `callback`. Does nothing after end_callbacks().
   void post_callback(std::function<void()> callback);
+  /// Like post_callback(), but runs `callback` on the calling thread after end_callbacks().
+  void post_or_run(std::function<void()> callback);
+  /// Throws std::logic_error on the threads that must not wait for the node.
+  void check_may_block() const;
   /// Makes run_callbacks() return once the queued callbacks have run. Call after close().
   void end_callbacks();
   bool is_on_event_loop() const { return std::this_thread::get_id() == loop_thread_; }

@@ -7,9 +7,13 @@
 #include "apps/cli/launcher/service_notifier.hpp"
 
 #include <functional>
+#include <memory>
 #include <string>
 
 namespace understudy {
+
+class node_assembly;
+struct node_context;
 
 /// All functions run on the thread that runs the nodes.
 class node_owner {
@@ -23,6 +27,11 @@ class node_owner {
   virtual bool take_stop_request(const event_logger& log) = 0;
   /// Reports why the start is delayed.
   virtual void on_waiting(const std::string& /*reason*/) {}
+  /// Reports that the actors of `node` have been spawned. `node` runs until on_actors_exited().
+  virtual void on_actors_started(node_assembly& /*assembly*/,
+                                 const std::shared_ptr<const node_context>& /*node*/) {}
+  /// Reports that the actors of all nodes have exited. The nodes may start again afterwards.
+  virtual void on_actors_exited() {}
   /// Reports that the actors of all nodes are running.
   virtual void on_up() = 0;
   virtual void on_stopping() {}

@@ -290,6 +290,7 @@ result<bool> node_runner::prepare(const node_config& node) {
 
 void node_runner::start(running_node& n) {
   shutdown_.add(n.live->node(), n.assembly->start(system_.actors(), n.live->node()));
+  shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
   if (!n.admin) return;
   auto api = n.assembly->make_api(n.live->node());
   n.admin->serve([api](http_request request,
@@ -302,6 +303,7 @@ int node_runner::run() {
   if (std::ranges::none_of(nodes_, &running_node::needs_new_start)) {
     for (auto& n : nodes_) start(n);
     code = shutdown_.wait([this] { return !all_up(); });
+    shutdown_.owner().on_actors_exited();
   }
   for (auto& n : nodes_) {
     n.admin.reset();

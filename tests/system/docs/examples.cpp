@@ -249,13 +249,24 @@ void embed_a_node(const understudy::ref<counter>& visitors) {
                                   .on_failure = [](auto&) { std::quick_exit(1); }}};
   if (auto ready = node.wait_until_ready(30s); !ready) std::clog << ready.error().text << '\n';
 
-  const understudy::submit_options as_ann{.on_behalf_of = understudy::principal{"ann"}};
-  auto added = node.call<Add>(visitors, [](auto add) { add.setAmount(1); }, as_ann).wait();
-  node.stop();
+  const understudy::submit_options options{.idempotency_key = understudy::idempotency_key("visit-17"),
+                                           .on_behalf_of = understudy::principal{"ann"},
+                                           .timeout = 300ms};
+  auto added = node.call<Add>(visitors, [](auto add) { add.setAmount(1); }, options).wait();
+  if (added.done()) std::cout << understudy::to_json(added.reply()) << '\n';
   // clang-format on
 }
 
 understudy::coroutine show_total(understudy::caller& cluster, std::string key) {
   const auto total = co_await cluster.read(understudy::ref<counter>{key});
   if (total.done()) std::cout << total.reply().getValue() << '\n';
+}
+
+struct visit_counter : understudy::entity<Total> {
+  using requests = understudy::list<Add>;
+  void on(Add::Reader add);
+};
+
+void visit_counter::on(Add::Reader add) {
+  edit().setValue(read().getValue() + add.getAmount());
 }

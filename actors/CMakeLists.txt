@@ -16,7 +16,7 @@ understudy_library(actors SOURCES ${actor_sources} LINK understudy::runtime unde
 # The assembly of a node, and the subsystems that every node runs beside its services.
 understudy_schemas(TARGET us_node_schemas
                    FILES backup/backup.capnp http/api.capnp http/operator_api.capnp status/cluster_status.capnp
-                         status/dashboard/node_report.capnp)
+                         status/dashboard/node_report.capnp status/otlp.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 sources_in(node_sources backup cluster http node partitions status)
 if(NOT UNDERSTUDY_DNS)

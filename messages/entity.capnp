@@ -61,6 +61,7 @@ struct StoredMessage {
   backoffMillisMax @33 :UInt32;
   retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
   errorCode @35 :Text;       # For answer.rejection: see rejected::code().
+  trace @36 :Data;           # The trace_context of the span that has sent this work, if it is sampled.
 
   enum Purpose {
     work @0;                 # For a handler of the program.
@@ -81,6 +82,7 @@ struct OpenRequest {
   id @0 :Text;
   caller @1 :Caller;         # Set if a client has sent the request, and may fetch the reply.
   fingerprint @2 :UInt64;    # A hash of the request, if the client gave an idempotency key.
+  trace @3 :Data;            # The trace_context of the handler that has opened the request.
 }
 
 struct Job {
@@ -140,6 +142,7 @@ struct Flow {
   isInterrupted @11 :Bool;   # True while the failed step's own work has given no cause for the failure.
   firstPartition @12 :UInt32;  # Where the flow has started. A restore may have moved it since.
   errorCode @13 :Text;       # The code that belongs to `reason`. See rejected::code().
+  trace @14 :Data;           # The trace_context of the code that has started the steps.
 
   struct Step {
     enum Status { running @0; done @1; failed @2; undoing @3; undone @4; notUndone @5; }
@@ -156,6 +159,10 @@ struct Flow {
     isFinal @10 :Bool;
     isGivenUp @11 :Bool;     # True if an operator lets the flow end without the complete undo.
     hasAbandonedChild @12 :Bool;
+    startMillis @13 :Int64;  # By the partition's clock, like the next three times. 0 means not yet.
+    endMillis @14 :Int64;    # A failed step ends once its answers have arrived.
+    undoStartMillis @15 :Int64;
+    undoEndMillis @16 :Int64;
   }
 }
 

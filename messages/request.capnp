@@ -113,6 +113,9 @@ struct Request {
   retryAgeMillis @12 :UInt32;
   # Leader-follower only. An upper bound on the time since the first attempt under idempotencyKey, or
   # 0 if this is no retry. A leader that may have forgotten the key replies with preconditionFailed.
+  trace @13 :Data;
+  # The trace_context of a sampled call. Not part of the body, because a retry under the same
+  # idempotencyKey belongs to another span, but must count as the same request.
 }
 
 struct CancelRequests {

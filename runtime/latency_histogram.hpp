@@ -1,5 +1,5 @@
 #pragma once
-/// A histogram of durations with fixed buckets. All nodes and all metrics use the same buckets, so
+/// A histogram of durations with fixed buckets. All nodes use the same buckets, so
 /// the histograms of several nodes or seconds can be added.
 
 #include <algorithm>

@@ -20,6 +20,7 @@ namespace {
 struct histogram_cells {
   std::array<std::atomic<std::uint64_t>, latency_bounds_us.size() + 1> buckets{};
   std::atomic<double> sum_seconds{0};
+  std::int64_t scale = 1;  ///< The factor for `latency_bounds_us`.
 
   prometheus::ClientMetric collect(const metrics::labels& label_values) const {
     prometheus::ClientMetric result;
@@ -28,9 +29,9 @@ struct histogram_cells {
     for (std::size_t i = 0; i < buckets.size(); ++i) {
       result.histogram.sample_count += buckets[i].load(std::memory_order_relaxed);
       result.histogram.bucket.push_back(
-          {result.histogram.sample_count, i < latency_bounds_us.size()
-                                              ? static_cast<double>(latency_bounds_us[i]) / 1e6
-                                              : std::numeric_limits<double>::infinity()});
+          {result.histogram.sample_count,
+           i < latency_bounds_us.size() ? static_cast<double>(scale * latency_bounds_us[i]) / 1e6
+                                        : std::numeric_limits<double>::infinity()});
     }
     return result;
   }
@@ -83,7 +84,8 @@ void metrics::histogram::observe(std::chrono::nanoseconds duration, std::uint64_
   if (handle_ == nullptr) return;
   auto& cells = *static_cast<histogram_cells*>(handle_);
   const std::chrono::duration<double> seconds = std::max(duration, std::chrono::nanoseconds{0});
-  cells.buckets[latency_histogram::bucket_of(duration)].fetch_add(count, std::memory_order_relaxed);
+  cells.buckets[latency_histogram::bucket_of(duration / cells.scale)].fetch_add(
+      count, std::memory_order_relaxed);
   cells.sum_seconds.fetch_add(seconds.count() * static_cast<double>(count),
                               std::memory_order_relaxed);
 }
@@ -113,12 +115,14 @@ void metrics::remove_gauge(const std::string& name, const labels& label_values) 
 }
 
 metrics::histogram metrics::make_histogram(const std::string& name, const std::string& help,
-                                           const labels& label_values) {
+                                           const labels& label_values, time_range range) {
   std::lock_guard lock{impl_->mutex};
   auto& family = impl_->histograms[name];
   if (family.members.empty()) family.help = help;
   histogram metric;
-  metric.handle_ = &family.members[label_values];
+  const auto [cells, is_new] = family.members.try_emplace(label_values);
+  if (is_new && range == time_range::flows) cells->second.scale = 1000;
+  metric.handle_ = &cells->second;
   return metric;
 }
 

@@ -56,6 +56,11 @@ class metrics {
     friend class metrics;
     void* handle_ = nullptr;
   };
+  /// The durations that the buckets of a histogram tell apart.
+  enum class time_range {
+    requests,  ///< From 10 microseconds to 10 seconds.
+    flows      ///< From 10 milliseconds to 10,000 seconds.
+  };
 
   /// Creates an empty registry.
   metrics();
@@ -73,7 +78,8 @@ class metrics {
   gauge make_gauge(const std::string& name, const std::string& help, const labels& = {});
   /// Returns the histogram with the given name and labels. The name ends in `_seconds`. Otherwise
   /// behaves like make_counter().
-  histogram make_histogram(const std::string& name, const std::string& help, const labels& = {});
+  histogram make_histogram(const std::string& name, const std::string& help, const labels& = {},
+                           time_range range = time_range::requests);
 
   /// Stops exporting the gauge with the given name and labels, if the gauge exists. The handles of
   /// the gauge must not be used afterwards.

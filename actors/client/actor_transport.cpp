@@ -175,7 +175,11 @@ void actor_transport::route(detail::call_request request,
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.info->is_singleton)
     return gateways_->submit(to.info->name,
-                             {type, request.body, std::move(callback), {.timeout = timeout}, type});
+                             {type,
+                              request.body,
+                              std::move(callback),
+                              {.timeout = timeout, .traceparent = request.options.traceparent},
+                              type});
   if (to.service == nullptr)
     return post_when_running(host_, actor_proxy_key(),
                              call_actor{request.to.key, to.info->name, type, request.body,

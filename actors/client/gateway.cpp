@@ -2,7 +2,9 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/client/call_observer.hpp"
 #include "actors/replica/scheduling/request_queue.hpp"
+#include "messages/text.hpp"
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/service/request_budget.hpp"
@@ -11,6 +13,7 @@
 #include <caf/actor_system.hpp>
 
 #include <functional>
+#include <map>
 #include <unordered_map>
 #include <utility>
 
@@ -81,6 +84,7 @@ class gateway final : public node_actor {
   /// request.
   static bool can_share_batch(submit_options a, const submit_options& b) {
     a.idempotency_key = b.idempotency_key;  // Each request carries its own key.
+    a.traceparent = b.traceparent;
     return a == b && a.if_match == 0;
   }
 
@@ -128,6 +132,8 @@ class gateway final : public node_actor {
     const auto call =
         std::make_shared<paginated_call>(paginated_call{request, std::move(series), now()});
     call->request.options.idempotency_key = 0;  // The pages are distinct, read-only requests.
+    if (auto observed = observe_call(node(), options_.service, request))
+      call->request.callback = std::move(observed->callback);
     send_next_pages(call);
     return true;
   }
@@ -137,10 +143,14 @@ class gateway final : public node_actor {
     std::size_t words = 64;
     std::vector<request_series> series;
     series.reserve(requests.size());
+    std::map<std::size_t, observed_call> observed;  // By position.
     for (const auto* each : requests) {
       words += 16 + body_of(*each).targetSize().wordCount;
-      series.push_back(each->counted_as ? client_->series_of_type(*each->counted_as)
-                                        : request_series{});
+      if (auto call = observe_call(node(), options_.service, *each))
+        observed.emplace(series.size(), std::move(*call));
+      series.push_back(each->counted_as && !each->has_late_reply
+                           ? client_->series_of_type(*each->counted_as)
+                           : request_series{});
     }
     const auto first = client_->submit(
         requests.size(),
@@ -149,11 +159,14 @@ class gateway final : public node_actor {
           request.setIdempotencyKey(requests[i]->options.idempotency_key);
           requests[i]->flow.write_to(request);
           request.getBody().set(body_of(*requests[i]));
+          if (observed.contains(i) && !observed.at(i).trace.empty())
+            request.setTrace(data_of(observed.at(i).trace));
         },
         [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
         words, requests.front()->options, series);
     for (std::size_t i = 0; i < requests.size(); ++i)
-      handlers_.emplace(request_sequence{first.value + i}, requests[i]->callback);
+      handlers_.emplace(request_sequence{first.value + i},
+                        observed.contains(i) ? observed.at(i).callback : requests[i]->callback);
     for (auto& [sequence, early] : std::exchange(early_outcomes_, {}))
       handlers_.extract(sequence).mapped()(std::move(early));
   }

@@ -36,6 +36,7 @@ struct execute_request {
   /// entity_call_type(). nullopt for an internal request, which is not counted.
   std::optional<std::uint64_t> counted_as = {};
   request_flow flow = {};
+  bool has_late_reply = false;  ///< True if the reply is a message::LateReply.
 };
 
 /// Tells a gateway that the client with this request_flow::caller has disconnected.

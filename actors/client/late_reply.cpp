@@ -60,6 +60,7 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
       resumed_(std::move(resumed)),
       cancels_(cancels),
       read_(std::make_shared<capnp::MallocMessageBuilder>(32)) {
+  call.has_late_reply = true;
   auto invoke = call.body->getRoot<message::Invoke>();
   const auto asked = invoke.asReader();
   auto read = read_->initRoot<message::Invoke>();
@@ -74,7 +75,7 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
     call.options.idempotency_key = 0;
   } else if (!resumed_.empty()) {
     invoke.setResume(resumed_);
-    call.options = {.read_only = true};
+    call.options = {.read_only = true, .traceparent = call.options.traceparent};
     call.options.reads.mode = read_policy::kind::bounded;  // Committed, with a staleness of 0.
     return;
   }

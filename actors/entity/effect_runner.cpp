@@ -2,6 +2,7 @@
 
 #include <understudy/entity.hpp>
 
+#include "actors/entity/attempt_trace.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/mutants.hpp"
@@ -63,6 +64,9 @@ struct effect_runner::attempt {
   std::stop_token stop = {};
   std::shared_ptr<http_transport> http = {};
   std::int64_t now_ms = 0;
+  std::shared_ptr<attempt_trace> trace = {};  ///< Null unless the attempt is traced.
+  duration length = {};
+  bool is_abandoned = false;  ///< True if the effect has ended before this attempt.
   std::chrono::duration<double, std::milli> requested_delay = {};
   bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
   /// True after a failed commit. The answer's handler may be the cause, as on a full node.
@@ -232,14 +236,38 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
       return finish(id, started);
     case crash_verdict::run: break;
   }
+  started->trace = attempt_trace::start(relay_.node(), *pending, started->number);
+  if (started->trace && started->http) started->http = started->trace;
   relay_.node().ports.executor->run_blocking(
       [started, host, work] { started->run(*host, work); }, relay_.handle(),
-      task{[this, id, started] { on_attempt(id, started); }});
+      task{[this, id, started, started_at = relay_.now()] {
+        started->length = relay_.now() - started_at;
+        started->is_abandoned = started->stop.stop_requested();
+        on_attempt(id, started);
+      }});
+}
+
+void effect_runner::report_attempt(const attempt& ended, std::string_view outcome) const {
+  const auto& node = relay_.node();
+  const stored_message effect{ended.record};
+  if (ended.is_abandoned) outcome = "abandoned";
+  node.metrics
+      ->make_histogram("understudy_effect_attempt_duration_seconds",
+                       "Run time of the attempts of effects",
+                       {{"service", effect->getReceiver().getService()},
+                        {"effect", effect->getReceiver().getName()},
+                        {"type", ended.handler->name()},
+                        {"outcome", std::string{outcome}}},
+                       metrics::time_range::flows)
+      .observe(ended.length);
+  if (ended.trace)
+    ended.trace->report(*node.tracer, *effect, ended.handler->name(), ended.length, outcome);
 }
 
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
   if (ended->result != attempt::result_kind::retry || mutant(bug::failed_effect_dropped))
     return finish(id, ended);
+  report_attempt(*ended, "failed");
   retry(id, ended);
 }
 
@@ -291,6 +319,10 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
       [this, id, ended](const outbox_reply* reply) {
         if (reply == nullptr && is_pending(id))
           return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+        if (ended->result != attempt::result_kind::crashed)
+          report_attempt(*ended, reply == nullptr                              ? "unknown"
+                                 : ended->result == attempt::result_kind::done ? "done"
+                                                                               : "rejected");
         failures_.erase(id);
         measure_backlog(id, *stored_message{ended->record});
         release(id, effect_lease);

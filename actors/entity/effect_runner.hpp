@@ -69,6 +69,8 @@ class effect_runner {
   /// `now_ms` is the time of the partition.
   void run(const effect_id& id, std::string record, std::int64_t now_ms);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
+  /// Adds an attempt to the metrics, and reports its span.
+  void report_attempt(const attempt& ended, std::string_view outcome) const;
   /// Commits a failed attempt, and schedules the next one.
   void retry(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Erases the effect's record, and retries until that has succeeded.

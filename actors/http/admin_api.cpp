@@ -40,11 +40,13 @@ constexpr query_parameter boolean_parameter(std::string_view name) {
 }
 
 /// Parses the query parameters `acknowledge`, `reads` and `after`, and the headers Idempotency-Key,
-/// Understudy-Retry-Age and If-Match.
+/// Understudy-Retry-Age, If-Match and traceparent.
 result<submit_options> parse_submit_options(const http_request& request,
                                             const http_access& access) {
   const auto& query = request.query;
   submit_options options;
+  if (const auto header = request.headers.find("traceparent"); header != request.headers.end())
+    options.traceparent = header->second;
   if (const auto header = request.headers.find("Idempotency-Key");
       header != request.headers.end()) {
     const auto& key = header->second;

@@ -103,6 +103,14 @@ std::vector<std::string> describe_waits(const entities::entity_host& host,
   return waits;
 }
 
+/// `end_ms` is 0 while the period lasts.
+void write_period(message::EntityReport::Period::Builder out, std::int64_t start_ms,
+                  std::int64_t end_ms, std::int64_t now_ms) {
+  out.setStartMillis(start_ms);
+  out.setDurationMillis(std::max<std::int64_t>((end_ms != 0 ? end_ms : now_ms) - start_ms, 0));
+  out.setEnded(end_ms != 0);
+}
+
 void write_flow(message::EntityReport::Flow::Builder out, const entities::entity_host& host,
                 const detail::receiver_info& entity, message::OperatorReply::Reader home) {
   const auto flow = home.getSummary().getFlow();
@@ -128,7 +136,15 @@ void write_flow(message::EntityReport::Flow::Builder out, const entities::entity
     listed.setName(shown(step.getName()));
     listed.setStatus(name_of_enumerant(step.getStatus()));
     listed.setAwaited(awaited[step.getNumber()]);
+    if (step.getStartMillis() != 0)
+      write_period(listed.initRun(), step.getStartMillis(), step.getEndMillis(),
+                   home.getNowMillis());
+    if (step.getUndoStartMillis() != 0)
+      write_period(listed.initUndo(), step.getUndoStartMillis(), step.getUndoEndMillis(),
+                   home.getNowMillis());
   }
+  if (const auto trace = trace_context::decode(text_of(flow.getTrace())))
+    out.setTraceId(trace.trace_id());
   const auto waits = describe_waits(host, entity, home);
   auto phrases = out.initAwaits(static_cast<unsigned>(waits.size()));
   for (unsigned i = 0; i < phrases.size(); ++i) phrases.set(i, waits[i]);

@@ -36,6 +36,7 @@ constexpr std::string_view openapi_frame = R"json({
       "Idempotency-Key": {"in": "header", "description": "A retry with the same key is not executed again. Needs a replicated service."},
       "Understudy-Retry-Age": {"in": "header", "schema": {"type": "integer", "minimum": 1, "maximum": 4294967295}, "description": "The milliseconds since the first attempt. With leader-follower replication, the status is 412 if the Idempotency-Key may be forgotten."},
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
+      "traceparent": {"in": "header", "description": "The W3C trace context of the caller. An invalid value is ignored."},
       "Prefer": {"in": "header", "description": "wait=SECONDS sets how long the node waits for a late reply."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
       "Understudy-Groups": {"in": "header", "description": "The groups of that end user, separated by commas."}
@@ -261,7 +262,7 @@ class openapi_writer {
   openapi_node& add_call(const std::string& path, capnp::StructSchema request,
                          capnp::StructSchema reply, names parameters) {
     parameters.insert(parameters.end(), {"acknowledge", "reads", "after", "Idempotency-Key",
-                                         "Understudy-Retry-Age", "If-Match"});
+                                         "Understudy-Retry-Age", "If-Match", "traceparent"});
     auto& operation = add_operation(path, "post", reply, parameters);
     operation["requestBody"] = {{"required", true},
                                 {"content", json_content(schemas_.refer_to(request, true))}};

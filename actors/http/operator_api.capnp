@@ -57,12 +57,21 @@ struct EntityReport {        # The response to GET /api/v1/entities/SERVICE/ENTI
     sinceMillis @5 :Int64 $Json.name("since_ms");  # When the flow reached that step, or 0.
     awaits @6 :List(Text);   # One phrase for each thing that the flow is waiting for.
     missingStep @7 :Text $Json.name("missing_step");  # A needed step that this program lacks.
+    traceId @8 :Text $Json.name("trace_id");  # Set if the flow is traced.
   }
 
   struct Step {
     name @0 :Text;
     status @1 :Text;
     awaited @2 :UInt32;      # The number of the step's sends in EntityReport.awaited.
+    run @3 :Period;
+    undo @4 :Period;         # Set once the undo has started.
+  }
+
+  struct Period {
+    startMillis @0 :Int64 $Json.name("start_ms");
+    durationMillis @1 :Int64 $Json.name("duration_ms");  # So far, unless `ended`.
+    ended @2 :Bool;
   }
 
   struct Table {

@@ -133,7 +133,8 @@ void observe_commit(const commit_event& event) {
     else
       owner->index.update_entity(partition, change.key, change.value.has_value());
     if (hidden && hidden->section == entities::section::log && change.value)
-      entities::print_committed_lines(*event.node.entity_host, hidden->name, *change.value);
+      entities::publish_committed_reports(*event.node.entity_host, *owner, hidden->name,
+                                          *change.value);
     if (!is_watched) continue;
     if (const auto hash = watched_hash(change.key, hidden)) changed.push_back(*hash);
   }

@@ -22,6 +22,7 @@
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_metrics.hpp"
+#include "actors/status/span_exporter.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -30,6 +31,7 @@
 #include "runtime/storage/redo/redo_log.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "runtime/supervision/supervisor.hpp"
+#include "runtime/telemetry/tracer.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -245,7 +247,32 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   const auto early = entity_children(node, plan);
   spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
+  // Stops after all actors that report spans.
+  if (const auto& url = plan->config->tracing.endpoint; !url.empty())
+    spec.children.insert(spec.children.begin() + 1,
+                         {.name = "span exporter",
+                          .start = start_with(spawn_span_exporter, node,
+                                              exporter_settings{url, plan->application.name,
+                                                                plan->application.version}),
+                          .drain_timeout = 2 * span_drain_timeout});
   return spec;
+}
+
+/// Returns null if no span would have a destination. A useless `sample` is no reason to refuse the
+/// start, because only a running cluster can change its settings.
+std::shared_ptr<tracer> make_tracer(const node_context& node, const tracing_config& settings,
+                                    span_hook hook) {
+  if (!settings.endpoint.empty())
+    hook = [exporter = make_export_hook(node), own = std::move(hook)](const span& finished) {
+      exporter(finished);
+      if (own) own(finished);
+    };
+  if (hook) return std::make_shared<tracer>(node, settings.sample.value_or(1), std::move(hook));
+  if (settings.sample)
+    node.ports.log->write(severity::event,
+                          "tracing.sample has no effect, because the program has no on_span hook; "
+                          "set tracing.endpoint");
+  return nullptr;
 }
 
 /// Throws if two services have the same name, because actor keys and directories derive from the
@@ -398,6 +425,7 @@ node_program make_program(const app& application, const cluster_config& config,
     node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
+    node->tracer = make_tracer(*node, shared.config->tracing, shared.application.on_span);
     plan->application = attach_entities(shared.application, *shared.config, *node);
     describe_program(*node, plan->application.name, plan->application.version,
                      callable_services(plan->application));

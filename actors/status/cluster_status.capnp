@@ -103,6 +103,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     percent @2 :Float64 = nan;
     p50Micros @3 :Float64 = nan $Json.name("p50_us");
     p99Micros @4 :Float64 = nan $Json.name("p99_us");
+    open @5 :UInt64;           # The accepted requests that still lack their late reply. Not in `answered`.
   }
 
   struct Requests {

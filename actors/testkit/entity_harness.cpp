@@ -80,8 +80,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (cause.reason == message::Reason::MALFORMED) cause.reason = message::Reason::INTERNAL_ERROR;
     return cause;
   }
-  void log_after_commit(entities::log_token&, entities::log_line line) override {
-    log_lines.push_back(std::move(line.text));
+  void report_after_commit(entities::log_token&, entities::work_report report) override {
+    if (auto* line = std::get_if<entities::log_line>(&report)) log_lines.push_back(line->text);
   }
 
   /// Runs `request(dispatcher&)`, and fails the test if that has stored a dead letter.

@@ -376,6 +376,22 @@ void read_moves(const toml_reader& from, move_config& out) {
                                                  static_cast<std::int64_t>(out.bytes_per_second)));
 }
 
+tracing_config read_tracing(const toml_reader& from) {
+  from.allow_only({"endpoint", "sample"});
+  tracing_config tracing{from.string_or("endpoint", "")};
+  const std::string_view url = tracing.endpoint;
+  const std::size_t host = url.starts_with("http://") ? 7 : url.starts_with("https://") ? 8 : 0;
+  const auto path = url.find('/', host);
+  if (from.has("endpoint") &&
+      (host == 0 || path == host || path == url.npos ||
+       !std::ranges::all_of(url, [](char c) { return c > ' ' && c <= '~'; })))
+    from.fail("endpoint",
+              "must be the full URL of a collector's OTLP/HTTP receiver, such as "
+              "\"http://127.0.0.1:4318/v1/traces\"");
+  if (from.has("sample")) tracing.sample = from.number_or("sample", 0, 1, 1);
+  return tracing;
+}
+
 /// A browser writes an origin in lower case, and without a path or the scheme's default port.
 std::vector<std::string> read_http_origins(const toml_reader& from) {
   const auto origins = from.strings_or("http_origins", {});
@@ -412,8 +428,8 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
                          file_purpose purpose = file_purpose::founding,
                          const std::vector<node_config>* other_nodes = nullptr) {
   const auto from = other_nodes == nullptr ? root.with_variables() : root;
-  std::vector<std::string> known{"cluster", "timing",  "link",      "log",
-                                 "moves",   "service", "singleton", "node"};
+  std::vector<std::string> known{"cluster", "timing",  "link",      "log", "moves",
+                                 "tracing", "service", "singleton", "node"};
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
@@ -433,6 +449,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   }
   if (auto log = from.table("log")) read_log(*log, config.log);
   if (auto moves = from.table("moves")) read_moves(*moves, config.moves);
+  if (auto tracing = from.table("tracing")) config.tracing = read_tracing(*tracing);
   read_services(from, schema, config);
   read_nodes(from, schema, local, config);
   const bool is_founding = purpose == file_purpose::founding;

@@ -7,8 +7,15 @@
 #include "runtime/entity/work_tally.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/telemetry/trace_context.hpp"
 
 #include <kj/function.h>
+
+#include <variant>
+
+namespace understudy {
+class tracer;
+}
 
 namespace understudy::entities {
 
@@ -26,11 +33,11 @@ struct receiver_name {
   std::string_view name;
 };
 
-/// Identifies the log lines of one request on one node.
+/// Identifies the reports of one request on one node.
 struct log_token {
   std::string_view node = {};
   std::uint64_t incarnation = 0;
-  std::uint64_t number = 0;  ///< 0 until the request has logged a line.
+  std::uint64_t number = 0;  ///< 0 until the request has a report.
 };
 
 /// One call of entity::log().
@@ -38,7 +45,29 @@ struct log_line {
   std::string entity;
   std::string key;
   std::string text;
+  trace_context trace = {};
 };
+
+/// A step, an undo or an open request that has ended.
+struct ended_work {
+  enum class kind { step, undo, request, request_of_client };
+
+  kind what;
+  std::string entity;
+  std::string name;          ///< Of the step, or of the request's type.
+  std::string_view outcome;  ///< A string literal.
+  std::int64_t start_ms = 0;
+  std::int64_t end_ms = 0;
+};
+
+/// A client's request that an entity keeps open.
+struct opened_request {
+  std::string entity;
+  std::string type;
+};
+
+/// Something that operators may learn only once the request that has caused it is committed.
+using work_report = std::variant<log_line, span, ended_work, opened_request>;
 
 class dispatch_environment {
  public:
@@ -74,8 +103,11 @@ class dispatch_environment {
                                       capnp::AnyPointer::Reader request) = 0;
   /// Counts concluded work in the metrics. `outcome` is a string literal.
   virtual void count(work_kind, message::StoredMessage::Reader, std::string_view /*outcome*/) {}
-  /// Holds `line` until the commit of a log record with `token`. Sets the token if it is new.
-  virtual void log_after_commit(log_token& token, log_line line) = 0;
+  /// Returns null if tracing is off. No trace context is then stored or sent.
+  virtual understudy::tracer* tracer() const { return nullptr; }
+  /// Holds `report` until the commit of a log record with `token`. Sets the token if it is new,
+  /// unless this environment needs no such record.
+  virtual void report_after_commit(log_token& token, work_report report) = 0;
 
  protected:
   ~dispatch_environment() = default;

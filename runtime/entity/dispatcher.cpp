@@ -607,6 +607,7 @@ void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
     sent.setBody(letter.getBody());
     sent.setWantsAnswer(is_answer || letter.getWantsAnswer());
     copy_marks(letter, sent);
+    outbox_.copy_trace(letter, sent);
     if (is_effect) sent.setFailure(letter.getFailure());
     if (is_effect)
       sent.setEffectId(is_answer ? letter.getAnsweredEffectId() : letter.getEffectId());

@@ -72,8 +72,9 @@ struct task_instance {
 struct handler_reports {
   /// The counters of understudy_handled_total, by type and outcome.
   std::map<std::pair<work_type, std::string_view>, metrics::counter> counters;
-  /// The log lines that wait for the commit of their request, by log_token::number.
-  std::multimap<std::uint64_t, log_line> waiting_lines;
+  /// The reports that wait for the commit of their request, by log_token::number.
+  std::multimap<std::uint64_t, work_report> waiting;
+  std::size_t waiting_bytes = 0;
   std::uint64_t last_token = 0;
 };
 

@@ -2,6 +2,7 @@
 
 #include "runtime/entity/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"
 #include "runtime/service/unknown_fields.hpp"
@@ -71,6 +72,7 @@ entity_transaction::entity_transaction(dispatch_environment& environment, outbox
       entity_(entity),
       input_(input),
       run_(run),
+      trace_(input.trace && environment.tracer() != nullptr ? input.trace : trace_context{}),
       stored_key_(kind_prefix(entity.name).append(run.key)),
       stored_state_(records.records().get(stored_key_)) {
   if (stored_state_) run.state.load(*stored_state_);
@@ -150,7 +152,7 @@ principal entity_transaction::caller() const {
 void entity_transaction::log(std::string_view text) {
   constexpr std::size_t lines_max = 100;
   if (log_lines_.size() < lines_max)
-    log_lines_.push_back({entity_.name, std::string{run_.key}, shortened(text)});
+    log_lines_.push_back({entity_.name, std::string{run_.key}, shortened(text), trace_});
 }
 
 // -- Cancellations
@@ -300,6 +302,8 @@ std::string entity_transaction::open_request() {
     open.setType(input_.handler->type());
     open.setReplyType(input_.handler->reply.getProto().getId());
     open.initRequest().setId(id);
+    if (trace_) open.getRequest().setTrace(data_of(trace_.encode()));
+    if (open.hasTrace() && environment_.tracer() == nullptr) open.disownTrace();
     if (!input_.call) return;
     set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
     open.getRequest().setCaller(input_.call->getCaller());
@@ -408,7 +412,9 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
 // -- Committing
 
 transaction_result entity_transaction::commit() {
-  transaction_result result{.log_lines = std::move(log_lines_)};
+  transaction_result result;
+  for (auto& line : log_lines_) records_.report(std::move(line));
+  if (steps_ && steps_->has_changes()) steps_->record_times(run_.key, trace_of_new_work());
   if (steps_ && steps_->due_number() != summary().getFlow().getDueNumber())
     result.due_number = steps_->due_number();
   result.is_blocked = steps_ && steps_->has_changes() && steps_->is_blocked();
@@ -439,6 +445,13 @@ transaction_result entity_transaction::commit() {
   commit_summary();
   records_.save_serial();
   return result;
+}
+
+/// A request that stays open has a span of its own, which lasts until the reply.
+trace_context entity_transaction::trace_of_new_work() const {
+  return trace_ && requests_ && requests_->is_open(requests_->opened_id())
+             ? trace_of_request(trace_)
+             : trace_;
 }
 
 void entity_transaction::commit_cancellations() {
@@ -480,6 +493,12 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setBackoffMillisMin(staged.backoff_ms_min);
   sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
+  if (auto trace = trace_of_new_work()) {
+    trace.is_link = staged.is_timer() && input_.pending.hasReceiver() &&
+                    kind_of(input_.pending) == work_kind::timer &&
+                    !mutant(bug::periodic_timer_keeps_trace);
+    sent.setTrace(data_of(trace.encode()));
+  }
   if (is_in_step && staged.table != 0)
     sent.setPurpose(message::StoredMessage::Purpose::END_OF_FAN_OUT);
   if (is_in_step && staged.is_for_effect)

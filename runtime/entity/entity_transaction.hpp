@@ -26,12 +26,12 @@ struct handler_input {
   std::uint64_t fingerprint = 0;
   const detail::handler_info* handler = nullptr;  ///< Null if only the flow needs the input.
   bool runs_no_code = false;  ///< If true, the flow may have steps that this version lacks.
+  trace_context trace = {};   ///< The span in which the code runs.
 };
 
 /// What the dispatcher must do after entity_transaction::commit().
 struct transaction_result {
   std::vector<std::string> started_effects = {};  ///< The names of the effects' records.
-  std::vector<log_line> log_lines = {};
   /// If the handler has a responder: the id of the request, and the reply if there is one already.
   std::string request_id = {};
   std::optional<std::string> reply = {};
@@ -114,12 +114,15 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void commit_message(const staged_message& staged, transaction_result& result);
   void commit_cancellations();
   void commit_summary();
+  /// Returns the parent of the work that the running code has started.
+  trace_context trace_of_new_work() const;
 
   dispatch_environment& environment_;
   outbox& records_;
   const detail::receiver_info& entity_;
   const handler_input& input_;
   detail::invocation& run_;
+  const trace_context trace_;  ///< Empty if tracing is off.
   const std::string stored_key_;
   const record_bytes stored_state_;
   std::optional<std::string> new_state_;

@@ -1,6 +1,7 @@
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/key_hash.hpp"
 
@@ -63,12 +64,6 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   on_commit_(result);
   // A blocked flow chooses no function. Its continuation waits for the next version.
   if (result.is_blocked) send_continuation(entity, no_function);
-  if (result.log_lines.empty()) return result;
-  for (auto& line : result.log_lines) environment_.log_after_commit(log_token_, std::move(line));
-  records_.put(section::log, log_token_.node, serialize<message::ChannelPosition>([&](auto token) {
-                 token.setNumber(log_token_.number);
-                 token.setBytes(log_token_.incarnation);
-               }));
   return result;
 }
 
@@ -86,9 +81,34 @@ transaction_result handler_runner::handle(const entity_run& entity, const handle
     if (input.handler != nullptr) input.handler->run(run);
   };
   transaction_body body{call_handler};
-  auto result = transact(entity, input, run, body);
+  auto result = environment_.tracer() != nullptr && input.handler != nullptr
+                    ? transact_in_span(entity, input, run, body)
+                    : transact(entity, input, run, body);
   run_series(entity, {result.due_number, start_bytes, input.call});
   return result;
+}
+
+/// After an exception, the request commits the span together with the answer or the dead letter.
+transaction_result handler_runner::transact_in_span(const entity_run& entity, handler_input input,
+                                                    detail::invocation& run,
+                                                    transaction_body& body) {
+  if (input.call) {
+    input.trace = trace_context::decode(records_.records().trace());
+    return transact(entity, input, run, body);
+  }
+  const handler_span traced{records_, input.pending, *input.handler};
+  input.trace = traced.context();
+  try {
+    auto result = transact(entity, input, run, body);
+    traced.end("done");
+    return result;
+  } catch (const rejected&) {
+    traced.end("rejected");
+    throw;
+  } catch (...) {
+    traced.end("error");
+    throw;
+  }
 }
 
 // -- Due functions
@@ -106,9 +126,11 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
   if (series.count >= functions_max)
     throw std::logic_error{"the steps of " + entity.type.name + " repeat without waiting"};
+  const auto before = summary_of(entity);
   const auto abandonment =
-      describe_abandonment(records_, entity, summary_of(entity)->getFlow(), series.due_number);
-  const auto result = transact(entity, {.call = series.call}, [&](auto& transaction, auto& run) {
+      describe_abandonment(records_, entity, before->getFlow(), series.due_number);
+  const handler_input input{.call = series.call, .trace = trace_of_due_function(before->getFlow())};
+  const auto result = transact(entity, input, [&](auto& transaction, auto& run) {
     if (transaction.flow().due_number() == series.due_number) transaction.flow().run_due(run);
   });
   report_abandonment(entity, series.due_number, abandonment);
@@ -204,13 +226,15 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
 
 void handler_runner::cancel_request(const entity_run& entity, const std::string& id,
                                     std::string_view reason, canceller by) {
-  const auto type =
-      stored_message(records_.get(section::request, owner_name(entity.type.name, entity.key) + id))
-          ->getType();
+  const stored_message request{
+      records_.get(section::request, owner_name(entity.type.name, entity.key) + id)};
+  const auto type = request->getType();
   if (type == 0) return;
   const auto start_bytes = written_bytes();
-  const handler_input input{.handler = by == canceller::discard ? nullptr : entity.type.find(type),
-                            .runs_no_code = by == canceller::discard};
+  const handler_input input{
+      .handler = by == canceller::discard ? nullptr : entity.type.find(type),
+      .runs_no_code = by == canceller::discard,
+      .trace = trace_of_request(trace_context::decode(text_of(request->getRequest().getTrace())))};
   const auto result = transact(entity, input, [&](auto& transaction, detail::invocation& run) {
     auto& flow = transaction.flow();
     auto& requests = transaction.requests();

@@ -69,6 +69,9 @@ class handler_runner {
   /// Runs a transaction that has neither a request's body nor a reply.
   transaction_result transact(const entity_run& entity, const handler_input& input,
                               transaction_body body);
+  /// Runs the transaction of a handler, with tracing on.
+  transaction_result transact_in_span(const entity_run& entity, handler_input input,
+                                      detail::invocation& run, transaction_body& body);
   void run_series(const entity_run& entity, function_series series);
   /// Returns the number of the function that is due afterwards, or 0.
   std::uint64_t run_function(const entity_run& entity, const function_series& series,
@@ -89,7 +92,6 @@ class handler_runner {
   dispatch_environment& environment_;
   outbox& records_;
   std::function<void(const transaction_result&)> on_commit_;
-  log_token log_token_;
   std::size_t state_bytes_ = 0;
   std::vector<std::string> events_;
 };

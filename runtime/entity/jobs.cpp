@@ -160,6 +160,7 @@ class job_step {
       sent.setBody(stored_.getBody());
       sent.setWantsAnswer(stored_.getWantsAnswer());
       copy_marks(stored_, sent);
+      records_.copy_trace(stored_, sent);
       sent.setPurpose(StoredMessage::Purpose::WORK);
       if (stored_.getStep() != 0) await_answer(records_, sent, /*is_effect=*/false);
     });

@@ -3,6 +3,8 @@
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/telemetry/tracer.hpp"
 
 #include <fmt/format.h>
 
@@ -10,9 +12,58 @@ namespace understudy::entities {
 
 namespace {
 
-void print_line(const entity_host& host, const log_line& line) {
-  host.node().ports.log->write(severity::info, "entity_log",
-                               {{"entity", line.entity}, {"key", line.key}, {"text", line.text}});
+/// Passes one work_report to its destination.
+struct report_publisher {
+  const node_context& node;
+  const std::string& service;
+
+  void operator()(const log_line& line) const {
+    const log_field entity{"entity", line.entity}, key{"key", line.key}, text{"text", line.text};
+    if (!line.trace)
+      return node.ports.log->write(severity::info, "entity_log", {entity, key, text});
+    node.ports.log->write(severity::info, "entity_log",
+                          {entity, key, text, {"trace_id", line.trace.trace_id()}});
+  }
+
+  void operator()(const span& finished) const { node.tracer->report(finished); }
+
+  void operator()(const opened_request& request) const {
+    if (node.telemetry) node.telemetry->record_opening(series_of(request.entity, request.type));
+  }
+
+  void operator()(const ended_work& work) const {
+    using kind = ended_work::kind;
+    const std::chrono::milliseconds length{work.end_ms - work.start_ms};
+    const bool is_request = work.what == kind::request || work.what == kind::request_of_client;
+    if (is_request && mutant(bug::late_reply_not_measured)) return;
+    const metrics::labels labels{{"service", service},
+                                 {"entity", work.entity},
+                                 {is_request ? "type" : "step", work.name},
+                                 {"outcome", std::string{work.outcome}}};
+    const auto observe = [&](const char* name, const char* help) {
+      node.metrics->make_histogram(name, help, labels, metrics::time_range::flows).observe(length);
+    };
+    if (is_request)
+      observe("understudy_late_reply_duration_seconds",
+              "Time from the acceptance of an open request to its reply or cancellation");
+    else
+      observe("understudy_step_duration_seconds",
+              "Time from the start of a step or undo to its end");
+    if (work.what == kind::request_of_client && node.telemetry)
+      node.telemetry->record_late_reply(series_of(work.entity, work.name), length);
+  }
+
+  request_series series_of(const std::string& entity, const std::string& type) const {
+    return node.telemetry->series(service, entity + '.' + type);
+  }
+};
+
+/// Estimates the bytes of memory that a waiting report takes.
+std::size_t bytes_of_report(const work_report& report) {
+  const auto* line = std::get_if<log_line>(&report);
+  const auto* finished = std::get_if<span>(&report);
+  return sizeof report + (line != nullptr ? line->key.size() + line->text.size() : 0) +
+         (finished != nullptr ? footprint_of(*finished) : 0);
 }
 
 }  // namespace
@@ -79,24 +130,39 @@ void node_environment::count(work_kind kind, message::StoredMessage::Reader work
   counter->second.add();
 }
 
-/// The lines of a request that is never committed stay until newer lines displace them.
-void node_environment::log_after_commit(log_token& token, log_line line) {
-  constexpr std::size_t waiting_lines_max = 4096;
-  auto& reports = host_.reports();
-  if (token.number == 0) token = {host_.node_name(), host_.incarnation(), ++reports.last_token};
-  if (mutant(bug::log_before_commit)) return print_line(host_, line);
-  reports.waiting_lines.emplace(token.number, std::move(line));
-  if (reports.waiting_lines.size() > waiting_lines_max)
-    reports.waiting_lines.erase(reports.waiting_lines.begin());
+tracer* node_environment::tracer() const {
+  return host_.node().tracer.get();
 }
 
-void print_committed_lines(const entity_host& host, std::string_view name, std::string_view value) {
+/// The reports of a request that is never committed stay until newer reports displace them.
+void node_environment::report_after_commit(log_token& token, work_report report) {
+  constexpr std::size_t waiting_bytes_max = 8u << 20;
+  auto& reports = host_.reports();
+  if (token.number == 0) token = {host_.node_name(), host_.incarnation(), ++reports.last_token};
+  if (std::holds_alternative<span>(report) ? mutant(bug::span_before_commit)
+                                           : mutant(bug::log_before_commit))
+    return std::visit(report_publisher{host_.node(), owner_.name()}, report);
+  reports.waiting_bytes += bytes_of_report(report);
+  reports.waiting.emplace(token.number, std::move(report));
+  while (reports.waiting_bytes > waiting_bytes_max) {
+    const auto oldest = reports.waiting.extract(reports.waiting.begin());
+    reports.waiting_bytes -= bytes_of_report(oldest.mapped());
+    if (std::holds_alternative<span>(oldest.mapped()))
+      tracer()->count_dropped(span_loss::no_commit);
+  }
+}
+
+void publish_committed_reports(const entity_host& host, const hosted_service& owner,
+                               std::string_view name, std::string_view value) {
   const stored_position token{value};
   if (name != host.node_name() || token->getBytes() != host.incarnation()) return;
-  auto& waiting = host.reports().waiting_lines;
-  const auto [first, last] = waiting.equal_range(token->getNumber());
-  for (auto each = first; each != last; ++each) print_line(host, each->second);
-  waiting.erase(first, last);
+  auto& reports = host.reports();
+  const auto [first, last] = reports.waiting.equal_range(token->getNumber());
+  for (auto each = first; each != last; ++each) {
+    reports.waiting_bytes -= bytes_of_report(each->second);
+    std::visit(report_publisher{host.node(), owner.name()}, each->second);
+  }
+  reports.waiting.erase(first, last);
 }
 
 }  // namespace understudy::entities

@@ -32,7 +32,8 @@ class node_environment final : public dispatch_environment {
                               capnp::AnyPointer::Reader request) override;
   void count(work_kind kind, message::StoredMessage::Reader work,
              std::string_view outcome) override;
-  void log_after_commit(log_token& token, log_line line) override;
+  understudy::tracer* tracer() const override;
+  void report_after_commit(log_token& token, work_report report) override;
 
  private:
   const entity_host& host_;
@@ -40,11 +41,13 @@ class node_environment final : public dispatch_environment {
   std::uint32_t partition_;
 };
 
-/// Writes the lines that wait for the log record `name` with `value`, which a local replica has
-/// just applied, to the node's log.
+/// Passes the reports that wait for the log record `name` with `value`, which a local replica of
+/// `owner` has just applied, to the node's log, tracer and metrics.
 ///
-/// The lines are only in the memory of the node that ran the handler, and the first commit of their
-/// token takes them. Neither another replica nor a replay of the entry can therefore repeat a line.
-void print_committed_lines(const entity_host& host, std::string_view name, std::string_view value);
+/// The reports are only in the memory of the node that ran the handler, and the first commit of
+/// their token takes them. Neither another replica nor a replay of the entry can therefore repeat a
+/// report.
+void publish_committed_reports(const entity_host& host, const hosted_service& owner,
+                               std::string_view name, std::string_view value);
 
 }  // namespace understudy::entities

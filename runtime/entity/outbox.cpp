@@ -166,6 +166,7 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
     if (pending.getPurpose() == message::StoredMessage::Purpose::WORK)
       sent.setBody(pending.getBody());
     copy_marks(pending, sent);
+    copy_trace(pending, sent);
     if (pending.hasEffectId()) sent.setAnsweredEffectId(pending.getEffectId());
     set_result(sent);
   });
@@ -227,6 +228,21 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
   }
   put(section::dead, id, to_bytes(copy));
   return id;
+}
+
+void outbox::report(work_report content) {
+  const auto earlier = log_token_.number;
+  environment_.report_after_commit(log_token_, std::move(content));
+  if (log_token_.number == earlier) return;
+  put(section::log, log_token_.node, serialize<message::ChannelPosition>([this](auto token) {
+        token.setNumber(log_token_.number);
+        token.setBytes(log_token_.incarnation);
+      }));
+}
+
+void outbox::copy_trace(message::StoredMessage::Reader from,
+                        message::StoredMessage::Builder to) const {
+  if (from.hasTrace() && environment_.tracer() != nullptr) to.setTrace(from.getTrace());
 }
 
 // With several writers, two relays can erase concurrently, and the lower head can win. The messages

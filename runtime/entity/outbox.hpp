@@ -36,7 +36,7 @@ class outbox {
   /// Sets all fields of a message except its number, creation time and offset.
   using message_filler = std::function<void(message::StoredMessage::Builder)>;
 
-  outbox(const dispatch_environment& environment, record_view& records)
+  outbox(dispatch_environment& environment, record_view& records)
       : environment_(environment), records_(records), partition_(records.partition().index) {}
 
   record_view& records() const { return records_; }
@@ -81,6 +81,11 @@ class outbox {
   std::string add_dead_letter(work_id work, message::StoredMessage::Reader failed,
                               std::string_view failure);
 
+  /// Publishes `content` once the request is committed.
+  void report(work_report content);
+  /// Lets `to` continue the trace of `from`, unless tracing is off.
+  void copy_trace(message::StoredMessage::Reader from, message::StoredMessage::Builder to) const;
+
   /// Returns the oldest messages of `channel`, up to `count_max` and the size of one batch.
   std::vector<record_bytes> oldest_messages(std::string_view channel, std::size_t count_max) const;
   /// Erases the messages of `channel` that are not after `through`.
@@ -92,11 +97,12 @@ class outbox {
   /// serialized message.
   std::string next_message(section part, const std::string& name, const message_filler& fill);
 
-  const dispatch_environment& environment_;
+  dispatch_environment& environment_;
   record_view& records_;
   std::uint32_t partition_;
   std::size_t written_bytes_ = 0;
   std::uint64_t unsaved_serial_ = 0;
+  log_token log_token_;
 };
 
 /// Returns the name of the record of a timer, or the prefix of the names in the section `sent` for

@@ -1,5 +1,6 @@
 #include "runtime/entity/staged_requests.hpp"
 
+#include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 
 #include <fmt/format.h>
@@ -115,11 +116,25 @@ std::optional<std::string> staged_requests::commit(const flow_outcome& flow) {
   if (opened_id_.empty()) return std::nullopt;
   if (const auto replied = endings_.find(opened_id_); replied != endings_.end())
     return to_bytes(*replied->second.reply);
-  if (const auto ticket = stored_message(opened_record_)->getTicket(); ticket != 0)
+  const stored_message opened{opened_record_};
+  if (opened->getRequest().hasCaller())
+    records_.report(opened_request{entity_.name, entity_.find(opened->getType())->name()});
+  if (const auto ticket = opened->getTicket(); ticket != 0)
     records_.put(section::ticket, owner_ + sortable_hex(ticket),
                  serialize<message::OpenRequest>([this](auto out) { out.setId(opened_id_); }));
   records_.put(section::request, owner_ + opened_id_, opened_record_);
   return std::nullopt;
+}
+
+void staged_requests::report_end(message::StoredMessage::Reader request, std::string_view outcome) {
+  const auto* handler = entity_.find(request.getType());
+  const auto opener = trace_context::decode(text_of(request.getRequest().getTrace()));
+  report_ended_work(records_,
+                    {request.getRequest().hasCaller() ? ended_work::kind::request_of_client
+                                                      : ended_work::kind::request,
+                     entity_.name, handler != nullptr ? handler->name() : "other", outcome,
+                     request.getCreatedMillis(), records_.records().now_ms()},
+                    text_of(request.getReceiver().getKey()), trace_of_request(opener), opener);
 }
 
 /// The answer of a flow that has failed is not done, although the flow has replied. Otherwise a
@@ -136,6 +151,7 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
             : out.getAnswer().setRejection(flow.failure.value_or(how.reason));
     if (!is_done && !flow.error_code.empty()) out.setErrorCode(flow.error_code);
   };
+  report_end(*request, reply.empty() ? "cancelled" : "done");
   if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, owner_ + id);
   if (request->getTicket() != 0)
     records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));

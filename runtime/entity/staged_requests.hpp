@@ -67,6 +67,7 @@ class staged_requests {
   void end(std::string_view id, request_end how);
   void hold_early_reply(const std::string& id);
   void commit_end(const std::string& id, const request_end& how, const flow_outcome& flow);
+  void report_end(message::StoredMessage::Reader request, std::string_view outcome);
 
   outbox& records_;
   const detail::receiver_info& entity_;

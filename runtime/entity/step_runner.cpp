@@ -2,6 +2,7 @@
 
 #include <understudy/steps.hpp>
 
+#include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/key_hash.hpp"
 
@@ -41,12 +42,15 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       since_ms_(stored.getSinceMillis()),
       request_(stored.getRequest()),
       is_cancelled_(stored.getIsCancelled()),
-      is_interrupted_(stored.getIsInterrupted()) {
+      is_interrupted_(stored.getIsInterrupted()),
+      trace_(trace_context::decode(text_of(stored.getTrace()))) {
   for (const auto each : stored.getSteps())
     steps_.push_back({each.getName(), each.getStatus(), each.getNumber(), each.getSent(),
                       each.getIsWaiting(), each.getIsLeaving(), each.getMayHaveActed(),
                       each.getDeadTimers(), each.getCancelledThrough(), each.getHasUndo(),
-                      each.getIsFinal(), each.getIsGivenUp(), each.getHasAbandonedChild()});
+                      each.getIsFinal(), each.getIsGivenUp(), each.getHasAbandonedChild(),
+                      period{each.getStartMillis(), each.getEndMillis()},
+                      period{each.getUndoStartMillis(), each.getUndoEndMillis()}});
   for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
@@ -65,6 +69,7 @@ void step_runner::write(message::Flow::Builder out) const {
   out.setRequest(request_);
   out.setIsCancelled(is_cancelled_);
   out.setIsInterrupted(is_interrupted_);
+  if (trace_ && records_.environment().tracer() != nullptr) out.setTrace(data_of(trace_.encode()));
   auto upcoming = out.initUpcoming(static_cast<unsigned>(upcoming_.size()));
   for (unsigned i = 0; i < upcoming.size(); ++i) upcoming.set(i, upcoming_[i]);
   for (auto each = steps_.begin();
@@ -82,6 +87,10 @@ void step_runner::write(message::Flow::Builder out) const {
     listed.setIsFinal(each->is_final);
     listed.setIsGivenUp(each->is_given_up);
     listed.setHasAbandonedChild(each->has_abandoned_child);
+    listed.setStartMillis(each->run.start_ms);
+    listed.setEndMillis(each->run.end_ms);
+    listed.setUndoStartMillis(each->undo.start_ms);
+    listed.setUndoEndMillis(each->undo.end_ms);
     ++each;
   }
 }
@@ -142,6 +151,7 @@ void step_runner::start() {
   phase_ = phase::RUNNING;
   id_ = records_.next_serial();
   first_partition_ = records_.records().partition().index;
+  has_just_started_ = true;
   steps_.clear();
   reason_.clear();
   error_code_.clear();
@@ -464,7 +474,7 @@ void step_runner::choose_step() {
   }
   make_due(upcoming_.empty() ? function::FINISHED : function::STEP);
   if (upcoming_.empty()) return;
-  steps_.push_back({.name = upcoming_.front(), .number = due_number_});
+  steps_.push_back({.name = upcoming_.front(), .number = due_number_, .run = {since_ms_}});
   upcoming_.erase(upcoming_.begin());
 }
 
@@ -487,7 +497,9 @@ void step_runner::choose_undo() {
                  .state = status::UNDOING,
                  .number = due_number_,
                  .may_have_acted = true,
-                 .has_undo = true};
+                 .has_undo = true,
+                 .run = step->run,
+                 .undo = {since_ms_}};
         return;
       }
       step->state =
@@ -498,6 +510,25 @@ void step_runner::choose_undo() {
     is_before_final |= step->is_final && step->state == status::NOT_UNDONE;
   }
   make_due(function::FINISHED);
+}
+
+/// A failed step has not ended while it awaits answers, because they can still make it succeed.
+void step_runner::record_times(std::string_view key, const trace_context& starter) {
+  if (has_just_started_) trace_ = starter;
+  for (auto& step : steps_) {
+    const auto end = [&](period& time, bool is_undo, bool is_done) {
+      if (time.start_ms == 0 || time.end_ms != 0) return;
+      time.end_ms = records_.records().now_ms();
+      report_ended_work(records_,
+                        {is_undo ? ended_work::kind::undo : ended_work::kind::step, entity_.name,
+                         shown_step_name(entity_, step.name), is_done ? "done" : "failed",
+                         time.start_ms, time.end_ms},
+                        key, trace_of_step(trace_, id_, step.name, is_undo), trace_);
+    };
+    if (step.state != status::RUNNING && step.state != status::FAILED)
+      end(step.run, /*is_undo=*/false, step.state == status::DONE);
+    if (step.is_settled()) end(step.undo, /*is_undo=*/true, step.state == status::UNDONE);
+  }
 }
 
 void step_runner::make_due(function next_function) {

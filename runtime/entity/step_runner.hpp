@@ -91,6 +91,9 @@ class step_runner final : public detail::step_control {
   void fail_for_operator(std::string reason, bool abandons);
   /// Applies what the running code has done, and decides which function is due next.
   void advance();
+  /// Records and reports the end of each step and undo that has ended in this transaction. `key` is
+  /// the entity's key. If the running code has started the steps, `starter` becomes their parent.
+  void record_times(std::string_view key, const trace_context& starter);
 
   /// Returns the number of the function that is due, or 0.
   std::uint64_t due_number() const { return due_ == function::NONE ? 0 : due_number_; }
@@ -114,6 +117,10 @@ class step_runner final : public detail::step_control {
   using phase = message::Flow::Phase;
   using function = message::Flow::Function;
   using status = message::Flow::Step::Status;
+  struct period {
+    std::int64_t start_ms = 0;
+    std::int64_t end_ms = 0;
+  };
   /// See message::Flow::Step.
   struct started_step {
     std::string name;
@@ -129,6 +136,8 @@ class step_runner final : public detail::step_control {
     bool is_final = false;
     bool is_given_up = false;
     bool has_abandoned_child = false;
+    period run = {};
+    period undo = {};
 
     bool is_settled() const { return state == status::UNDONE || state == status::NOT_UNDONE; }
   };
@@ -178,6 +187,8 @@ class step_runner final : public detail::step_control {
   std::string request_;
   bool is_cancelled_;
   bool is_interrupted_;
+  trace_context trace_;
+  bool has_just_started_ = false;
   bool has_changes_ = false;
   std::optional<flow_outcome> ended_;
 

@@ -38,6 +38,7 @@ class request_scheduler;
 class redo_log;
 class telemetry;
 class thread_clocks;
+class tracer;
 class transfer_budget;
 class user_directory;
 class user_table;
@@ -104,6 +105,9 @@ struct node_context {
   mutable std::shared_ptr<disk_limit> disk_space;
   /// Records the node's requests and events for the metrics and the dashboard. May be null.
   std::shared_ptr<understudy::telemetry> telemetry;
+  /// Samples traces, and passes their spans on. The program sets this member once, before any
+  /// actor starts. Null if tracing is off.
+  mutable std::shared_ptr<understudy::tracer> tracer;
   /// Makes the appends of all change logs durable with one sync. The program sets this member once,
   /// before any actor starts. May be null.
   mutable std::shared_ptr<redo_log> redo;

@@ -17,11 +17,21 @@ constexpr std::size_t replica_share_bytes = 64u << 10;
 }  // namespace
 
 const char* memory_use_name(memory_use use) {
-  constexpr std::array names{
-      "connections",     "peer_handshakes",  "http_handshakes",  "http_logins",
-      "http_bodies",     "http_responses",   "json_replies",     "frontend_handshakes",
-      "frontend_logins", "frontend_buffers", "waiting_requests", "replication",
-      "links",           "replies"};
+  constexpr std::array names{"connections",
+                             "peer_handshakes",
+                             "http_handshakes",
+                             "http_logins",
+                             "http_bodies",
+                             "http_responses",
+                             "json_replies",
+                             "frontend_handshakes",
+                             "frontend_logins",
+                             "frontend_buffers",
+                             "waiting_requests",
+                             "replication",
+                             "links",
+                             "replies",
+                             "spans"};
   static_assert(names.size() == memory_use_count);
   return names[static_cast<std::size_t>(use)];
 }
@@ -70,6 +80,7 @@ std::size_t memory_account::bound(memory_use use) const {
     case json_replies: return node_limit_ / 8;
     case links: return node_limit_ / 4;
     case replies: return node_limit_ / 16;
+    case spans: return std::min<std::uint64_t>(node_limit_ / 64, 16u << 20);
     case replication: break;  // Each replica has a bound of its own.
   }
   return node_limit_;

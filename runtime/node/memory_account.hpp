@@ -37,10 +37,11 @@ enum class memory_use {
   waiting_requests,     ///< Requests that wait for their turn.
   replication,          ///< Writes and requests that wait for other replicas.
   links,                ///< Frames that are queued for other nodes.
-  replies               ///< Replies that wait for a commit or for the network.
+  replies,              ///< Replies that wait for a commit or for the network.
+  spans                 ///< Spans that wait for the collector.
 };
 /// The number of values of memory_use.
-inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::replies) + 1;
+inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::spans) + 1;
 
 /// Returns the name of `use` in the status and the metrics.
 const char* memory_use_name(memory_use use);

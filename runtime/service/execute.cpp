@@ -1,5 +1,6 @@
 #include "runtime/service/execute.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
@@ -24,11 +25,12 @@ class guarded_view final : public record_view {
  public:
   /// Only a step of a restore, for which `is_restore` is true, may store reserved keys.
   guarded_view(const service& target, record_view& base, request_budget& budget,
-               bool is_restore = false)
+               std::string_view trace = {}, bool is_restore = false)
       : target_(target),
         base_(base),
         budget_(budget),
         partition_(base.partition()),
+        trace_(trace),
         is_restore_(is_restore) {}
 
   /// Returns the first stored key that was written and belongs to another partition.
@@ -77,6 +79,7 @@ class guarded_view final : public record_view {
   void use_reserve() override { base_.use_reserve(); }
   std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
   partition_id partition() const override { return partition_; }
+  std::string_view trace() const override { return trace_; }
 
  private:
   void check_put(std::string_view key, std::string_view value) {
@@ -103,6 +106,7 @@ class guarded_view final : public record_view {
   record_view& base_;
   request_budget& budget_;
   partition_id partition_;
+  std::string_view trace_;
   bool is_restore_;
   std::optional<std::string> foreign_key_;
 };
@@ -223,7 +227,8 @@ execution_result execute(const service& target, message::Request::Reader request
     require_known_fields(type->request, request.getBody());
     small_message_builder reply;
     request_budget budget{limits, &reply};
-    guarded_view guard{target, records, budget, type == &import_request_type()};
+    guarded_view guard{target, records, budget, text_of(request.getTrace()),
+                       type == &import_request_type()};
     budget.run([&] { type->run(guard, request.getBody(), reply); });
     if (guard.foreign_key()) {
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};

@@ -41,12 +41,18 @@ std::uint64_t request_stats::answered() const {
   std::uint64_t sum = 0;
   for (std::size_t i = 0; i < results.size(); ++i)
     if (is_answered(static_cast<request_result>(i))) sum += results[i];
-  return sum;
+  return sum - still_open();
+}
+
+std::uint64_t request_stats::still_open() const {
+  return std::min(opened - std::min(opened, closed), count(request_result::done));
 }
 
 request_stats& request_stats::operator+=(const request_stats& other) {
   for (std::size_t i = 0; i < results.size(); ++i) results[i] += other.results[i];
   latency += other.latency;
+  opened += other.opened;
+  closed += other.closed;
   return *this;
 }
 
@@ -82,7 +88,8 @@ struct telemetry::impl {
     metrics::labels labels{{"service", added.label.service}, {"type", added.label.type}};
     added.latency = registry->make_histogram(
         "understudy_request_duration_seconds",
-        "Time from the submission of an answered client request to its reply", labels);
+        "Time from the submission of an answered client request to its reply or acceptance",
+        labels);
     for (std::size_t i = 0; i < added.counters.size(); ++i) {
       labels["outcome"] = request_result_names[i];
       added.counters[i] = registry->make_counter(
@@ -94,7 +101,7 @@ struct telemetry::impl {
   std::shared_ptr<const closed_second> copy_open_second() const {
     auto copy = std::make_shared<closed_second>(closed_second{open_second});
     for (std::size_t i = 0; i < all.size(); ++i)
-      if (all[i].open.total() > 0) copy->stats.emplace_back(i, all[i].open);
+      if (!all[i].open.is_empty()) copy->stats.emplace_back(i, all[i].open);
     return copy;
   }
 
@@ -138,7 +145,7 @@ request_table telemetry::totals() const {
   request_table table;
   const std::lock_guard lock{impl_->mutex};
   for (const auto& each : impl_->all)
-    if (each.earlier.total() + each.open.total() > 0)
+    if (!each.earlier.is_empty() || !each.open.is_empty())
       (table[each.label] = each.earlier) += each.open;
   return table;
 }
@@ -192,6 +199,12 @@ request_series telemetry::series_of_type(std::string_view service, std::uint64_t
   return found != named.end() ? found->second : impl_->find_or_add(service, other_type);
 }
 
+std::string telemetry::type_name(std::string_view service, std::uint64_t type_id) {
+  const auto found = series_of_type(service, type_id);
+  const std::lock_guard lock{impl_->mutex};
+  return found.is_none() ? std::string{other_type} : impl_->all[found.value - 1u].label.type;
+}
+
 void telemetry::record(std::span<const request_sample> samples) {
   const std::lock_guard lock{impl_->mutex};
   impl_->advance_to(impl_->time->wall_ms() / 1000);
@@ -202,9 +215,24 @@ void telemetry::record(std::span<const request_sample> samples) {
     target.open.results[result] += each.count;
     target.counters[result].add(static_cast<double>(each.count));
     if (!is_answered(each.result)) continue;
-    target.open.latency.add(each.latency, each.count);
+    if (!each.is_open) target.open.latency.add(each.latency, each.count);
     target.latency.observe(each.latency, each.count);
   }
+}
+
+void telemetry::record_opening(request_series series) {
+  const std::lock_guard lock{impl_->mutex};
+  impl_->advance_to(impl_->time->wall_ms() / 1000);
+  ++impl_->all.at(series.value - 1u).open.opened;
+}
+
+/// A flow that waits for nothing ends its request within the call, which already has a latency.
+void telemetry::record_late_reply(request_series series, duration latency) {
+  const std::lock_guard lock{impl_->mutex};
+  impl_->advance_to(impl_->time->wall_ms() / 1000);
+  auto& stats = impl_->all.at(series.value - 1u).open;
+  ++stats.closed;
+  if (latency > duration{}) stats.latency.add(latency);
 }
 
 std::map<std::string, std::uint64_t> telemetry::conflicts() const {

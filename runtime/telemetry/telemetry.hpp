@@ -6,6 +6,10 @@
 /// second in which the request got its outcome. The sum over all nodes is therefore the cluster's
 /// count. Internal requests (relays, watches, backups, health checks) do not count.
 ///
+/// A request that stays open counts at its acceptance, but has no latency yet. The node that
+/// commits the request's opening, and the node that commits its end, record these two events. The
+/// late reply's latency is therefore included even if no client waits for the reply.
+///
 /// Each call of record() takes a lock, so frontends record a batch at a time through
 /// `request_meter`. A reader holds the lock only while copying pointers and the current second.
 
@@ -29,6 +33,8 @@ namespace understudy {
 struct request_stats {
   std::array<std::uint64_t, request_result_names.size()> results{};  ///< By request_result.
   latency_histogram latency = {};  ///< The latencies of the answered requests.
+  std::uint64_t opened = 0;        ///< The requests of clients that entities have kept open.
+  std::uint64_t closed = 0;        ///< The open requests that have ended, whenever they began.
 
   /// Returns the number of requests with `result`.
   std::uint64_t count(request_result result) const {
@@ -38,6 +44,11 @@ struct request_stats {
   std::uint64_t total() const;
   /// Returns the number of answered requests. The availability is answered() / total().
   std::uint64_t answered() const;
+  /// Returns by how much the number of open requests has grown. These requests are `done`, but not
+  /// answered.
+  std::uint64_t still_open() const;
+  /// Returns true if nothing was counted.
+  bool is_empty() const { return total() + opened + closed == 0; }
   /// Adds the counts and latencies of `other`.
   request_stats& operator+=(const request_stats& other);
 };
@@ -61,6 +72,7 @@ struct request_sample {
   request_result result = request_result::done;  ///< How the requests ended.
   duration latency{0};                           ///< The time from the arrival to the outcome.
   std::uint64_t count = 1;                       ///< The number of requests.
+  bool is_open = false;  ///< True if the outcome only says that the request is still open.
 };
 
 /// A change in the cluster that this node has logged.
@@ -117,9 +129,15 @@ class telemetry {
   /// Returns the series that name_type() has created, or else the service's `other_type`.
   /// Returns none if the service has no series, so both arguments may come from a client.
   request_series series_of_type(std::string_view service, std::uint64_t type_id);
+  /// Returns the type name of the series that series_of_type() returns, or else `other_type`.
+  std::string type_name(std::string_view service, std::uint64_t type_id);
 
   /// Counts requests that have got their outcome now. Ignores samples without a series.
   void record(std::span<const request_sample> samples);
+  /// Counts a client's request that an entity has kept open.
+  void record_opening(request_series series);
+  /// Counts the end of a client's request that was open for `latency`.
+  void record_late_reply(request_series series, duration latency);
   /// Counts one conflict between concurrent writes to a record of `service`.
   void record_conflict(const std::string& service);
   /// Appends an event. Truncates `text` to `event_bytes_max`.

@@ -49,7 +49,8 @@ const std::map<std::string_view, std::string_view> folders_of_public_headers{
     {"http.hpp", "ports"},
     {"steps.hpp", "entity"},
     {"table.hpp", "entity"},
-    {"json.hpp", "json"}};
+    {"json.hpp", "json"},
+    {"span.hpp", "telemetry"}};
 
 /// Includes against the order that would cost more to remove than they hurt.
 const std::set<std::pair<std::string_view, std::string_view>> order_exceptions{

@@ -13,6 +13,7 @@
 #include <understudy/entity.hpp>
 #include <understudy/plain_actor.hpp>
 #include <understudy/service.hpp>
+#include <understudy/span.hpp>
 
 #include "actors/node/frontend.hpp"
 
@@ -64,6 +65,9 @@ struct app {
   /// Observes the committed changes of the replicas on each node. See
   /// `<understudy/commit_hook.hpp>`.
   commit_hook on_commit = {};
+  /// Receives the spans of each node, for a program that exports them with its own OpenTelemetry
+  /// SDK. Setting the hook turns tracing on. See `<understudy/span.hpp>`.
+  span_hook on_span = {};
   /// A one-line description for `--help`.
   std::string description = "a program made with understudy";
   /// The version of the program, such as "2.4.1". Each node reports the version in its status and

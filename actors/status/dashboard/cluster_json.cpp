@@ -44,6 +44,7 @@ double quantile_us(const request_stats& stats, double fraction) {
 void write_share(document::Share::Builder out, const request_stats& stats) {
   out.setRequests(stats.total());
   out.setAnswered(stats.answered());
+  out.setOpen(stats.still_open());
   if (stats.total() > 0)
     out.setPercent(100 * static_cast<double>(stats.answered()) /
                    static_cast<double>(stats.total()));

@@ -53,6 +53,8 @@ class report_parser {
                                      bounded_text(rows[i].getType(), label_bytes_max)}];
       add_counts(rows[i].getResults(), stats.results);
       add_counts(rows[i].getLatency(), stats.latency.buckets);
+      stats.opened += rows[i].getOpened();
+      stats.closed += rows[i].getClosed();
     }
     return seconds;
   }
@@ -125,6 +127,8 @@ bool cluster_record::add(const std::string& node, const frame& report, std::uint
   auto seen_outages = parser.outages();
   request_stats node_totals;
   add_counts(body.getTotals(), node_totals.results);
+  node_totals.opened = std::min<std::uint64_t>(body.getOpened(), reported_number_max);
+  node_totals.closed = std::min<std::uint64_t>(body.getClosed(), reported_number_max);
 
   auto& record = nodes_[node];
   record.report = report;

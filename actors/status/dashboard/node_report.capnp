@@ -30,6 +30,8 @@ struct NodeReport {
   outages @8 :List(Outage);
   actors @9 :List(Actor);   # The supervision tree in preorder.
   conflicts @10 :List(Conflicts);
+  opened @11 :UInt64;        # Since the start, like `closed`. See request_stats.
+  closed @12 :UInt64;
 
   struct Requests {
     # The requests of one type in one complete second.
@@ -38,6 +40,8 @@ struct NodeReport {
     type @2 :Text;
     results @3 :List(UInt32);  # Indexed by request_result.
     latency @4 :List(UInt32);  # The buckets of latency_histogram.
+    opened @5 :UInt32;
+    closed @6 :UInt32;
   }
 
   struct Event {

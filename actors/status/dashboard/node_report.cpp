@@ -42,6 +42,8 @@ std::int64_t write_requests(message::NodeReport::Builder out, const telemetry& r
       row.setType(label.type);
       write_counts(row.initResults(request_result_names.size()), stats.results);
       write_counts(row.initLatency(latency_bounds_us.size() + 1), stats.latency.buckets);
+      row.setOpened(static_cast<std::uint32_t>(stats.opened));
+      row.setClosed(static_cast<std::uint32_t>(stats.closed));
     }
   return end;
 }
@@ -65,6 +67,8 @@ void write_totals(message::NodeReport::Builder out, const telemetry& recorder) {
   request_stats sum;
   for (const auto& each : recorder.totals()) sum += each.second;
   out.setTotals(kj::arrayPtr(sum.results.data(), sum.results.size()));
+  out.setOpened(sum.opened);
+  out.setClosed(sum.closed);
   const auto conflicts = recorder.conflicts();
   auto list = out.initConflicts(static_cast<unsigned>(conflicts.size()));
   unsigned position = 0;

@@ -6,6 +6,7 @@
 #include "apps/cli/commands/table.hpp"
 #include "runtime/json/json.hpp"
 
+#include <fmt/chrono.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
@@ -71,6 +72,19 @@ void print_work(const json& items, std::int64_t now_ms) {
   print(rows);
 }
 
+/// Describes the start and the duration of a step or its undo. actors/status/dashboard/web/tools.js
+/// has the same text.
+std::string period_text(const json& period) {
+  const std::int64_t start_ms = period["start_ms"];
+  const std::int64_t ms = period["duration_ms"];
+  const auto length = ms < 1000      ? fmt::format("{} ms", ms)
+                      : ms < 120'000 ? fmt::format("{}.{} s", ms / 1000, ms % 1000 / 100)
+                                     : span_text(ms);
+  return fmt::format("started {:%FT%T}.{:03}Z, {}", fmt::gmtime(std::time_t{start_ms / 1000}),
+                     start_ms % 1000,
+                     period["ended"] == true ? "took " + length : length + " so far");
+}
+
 void print_entity(const json& report) {
   print_line("{}: {}", field(report, "entity"),
              report["exists"] == true ? field(report, "state") : "no state");
@@ -80,7 +94,9 @@ void print_entity(const json& report) {
                    ? " after " + field(*flow, "failed_step") + " failed: " + field(*flow, "reason")
                    : "");
     for (const auto& step : (*flow)["steps"])
-      print_line("  {}: {}{}", field(step, "name"), field(step, "status"),
+      print_line("  {}: {}{}{}{}", field(step, "name"), field(step, "status"),
+                 step.contains("run") ? ", " + period_text(step["run"]) : "",
+                 step.contains("undo") ? "; undo " + period_text(step["undo"]) : "",
                  step["awaited"] == 0 ? "" : ", awaited answers: " + field(step, "awaited"));
     if (flow->contains("step"))
       print_line("at step {} for {}", field(*flow, "step"),
@@ -88,6 +104,7 @@ void print_entity(const json& report) {
                            (*flow)["since_ms"].get<std::int64_t>()));
     for (const auto& each : flow->value("awaits", json::array()))
       print_line("awaits {}", each.get<std::string>());
+    if (flow->contains("trace_id")) print_line("trace: {}", field(*flow, "trace_id"));
   }
   for (const auto& table : report.value("tables", json::array())) {
     print_line("table {}: {} rows", field(table, "name"), field(table, "size"));

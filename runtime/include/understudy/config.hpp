@@ -181,6 +181,15 @@ struct move_config {
   std::uint64_t bytes_per_second = 64u << 20;
 };
 
+/// The settings of distributed tracing, from the `[tracing]` table.
+struct tracing_config {
+  /// The URL to which each node posts its spans, as OTLP over HTTP in JSON. Empty if no node does.
+  std::string endpoint = {};
+  /// The share of the calls without a `traceparent` that start a trace, from 0 to 1. nullopt
+  /// stands for 1.
+  std::optional<double> sample = {};
+};
+
 /// The complete, validated contents of a configuration file.
 struct cluster_config {
   std::string file;  ///< The path of the configuration file, for error messages.
@@ -217,6 +226,8 @@ struct cluster_config {
   std::vector<std::string> http_origins = {};
   /// The settings for moving replicas between nodes.
   move_config moves = {};
+  /// The collector and the sampling of traces.
+  tracing_config tracing = {};
   /// All settings above apart from the nodes, as TOML text.
   std::string shared_settings = {};
   /// The shared settings in the local node's own file, which may differ from `shared_settings`.

@@ -199,8 +199,8 @@ class entity {
   /// Returns the authenticated user who has sent the request, or the end user for whom that user
   /// acts. The name is empty for an anonymous client, and in the handler of a message or a timer.
   principal caller() const { return run_->actions->caller(); }
-  /// Writes `text`, cut to 1 KiB, to the node's log with the entity's type and key. The line
-  /// appears at most once, after the commit.
+  /// Writes `text`, cut to 1 KiB, to the node's log with the entity's type and key, and with the
+  /// trace id if the handler is traced. The line appears at most once, after the commit.
   void log(std::string_view text) { run_->actions->log(text); }
 
   /// Returns true if the entity has a state, which edit() creates and erase() deletes.
@@ -394,7 +394,8 @@ class effect {
   /// node's event loop, and must not block.
   std::stop_token stop_token() const { return run_->stop; }
   /// Returns an HTTP client that sends id() as the `Idempotency-Key`, and that observes
-  /// stop_token(), as in `http().post(url, json)`.
+  /// stop_token(), as in `http().post(url, json)`. In a traced attempt, the client also sends the
+  /// header `traceparent`.
   understudy::http::client http() const { return {run_->http, id(), run_->stop, run_->now_ms}; }
 
  private:

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace understudy {
@@ -50,6 +51,10 @@ struct submit_options {
   /// request timeout. A node never retries for longer than the request timeout, so there a longer
   /// time extends only the wait for a late reply. A write that has timed out may still be executed.
   std::chrono::milliseconds timeout = {};
+  /// The W3C trace context of the caller, such as
+  /// "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01". The spans of the call become part
+  /// of that trace. Ignored if the text is invalid, as the standard asks, or if tracing is off.
+  std::string traceparent = {};
   /// @internal The HTTP header `Understudy-Retry-Age`, or 0 for a first attempt.
   std::uint32_t retry_age_ms = 0;
 

@@ -96,6 +96,8 @@ class record_view {
   }
   /// Returns the partition whose records this view shows.
   virtual partition_id partition() const { return {}; }
+  /// @internal Returns the encoded trace context of the request, or no bytes if it is not traced.
+  virtual std::string_view trace() const { return {}; }
 };
 
 /// @internal The base class of each replication pattern's record_view. Holds the request's time,

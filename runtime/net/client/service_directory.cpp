@@ -2,6 +2,7 @@
 
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/entity_path.hpp"
+#include "runtime/printable.hpp"
 #include "runtime/service/receiver_info.hpp"
 
 #include <nlohmann/json.hpp>
@@ -31,6 +32,10 @@ result<routed_call> with_options(http_request request, const encoded_call& call,
   if (call.options.on_behalf_of)
     if (const auto named = name_caller(request, *call.options.on_behalf_of); !named)
       return named.error();
+  // The node ignores an invalid trace context, but would refuse an invalid or huge header.
+  if (const auto& parent = call.options.traceparent;
+      !parent.empty() && parent.size() <= 512 && printable(parent) == parent)
+    request.headers["traceparent"] = parent;
   if (replication == "none") return routed_call{std::move(request), resend_rule::never};
   const auto& options = call.options;
   auto reads = options.reads;
@@ -144,7 +149,9 @@ result<routed_call> service_directory::route_to_entity(const encoded_call& call)
     fetch.method = "GET";
     fetch.query.emplace("id", call.resumed);
     return with_options(std::move(fetch),
-                        {.to = {}, .options = {.on_behalf_of = call.options.on_behalf_of}},
+                        {.to = {},
+                         .options = {.on_behalf_of = call.options.on_behalf_of,
+                                     .traceparent = call.options.traceparent}},
                         "leader-follower", true);
   }
   return apply_options(

@@ -65,7 +65,7 @@ http_response preflight_response(http_headers headers) {
   headers.insert({{"Access-Control-Allow-Methods", "GET, POST, DELETE"},
                   {"Access-Control-Allow-Headers",
                    "Authorization, Content-Type, Idempotency-Key, If-Match, Last-Event-ID, Prefer, "
-                   "Understudy-Retry-Age"},
+                   "Understudy-Retry-Age, traceparent, tracestate"},
                   {"Access-Control-Max-Age", "600"}});
   return {.body = "{}", .headers = std::move(headers)};
 }

@@ -289,8 +289,10 @@ class world final : public us::entities::dispatch_environment {
       throw std::logic_error{cause.text};
     return cause;
   }
-  void log_after_commit(us::entities::log_token&, us::entities::log_line line) override {
-    if (!line.text.starts_with("the flow is abandoned")) logs[line.key].push_back(line.text);
+  void report_after_commit(us::entities::log_token&, us::entities::work_report report) override {
+    const auto* line = std::get_if<us::entities::log_line>(&report);
+    if (line != nullptr && !line->text.starts_with("the flow is abandoned"))
+      logs[line->key].push_back(line->text);
   }
 
   const std::string service_ = "shop";

@@ -1,0 +1,63 @@
+#include "actors/client/call_observer.hpp"
+
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/work_spans.hpp"
+#include "runtime/telemetry/telemetry.hpp"
+#include "runtime/telemetry/tracer.hpp"
+
+namespace understudy {
+
+namespace {
+
+bool says_request_is_open(const execute_request& request, const call_outcome& result) {
+  return request.has_late_reply && result.kind == outcome_kind::done &&
+         entities::stored_record<message::LateReply>(result.reply)->isOpen();
+}
+
+/// Takes the names from the metrics, so that a client cannot invent any.
+span make_call_span(const node_context& node, const std::string& service,
+                    const execute_request& request, const trace_context& own,
+                    const trace_context& parent, std::string_view outcome) {
+  const auto method = node.telemetry->type_name(service, *request.counted_as);
+  auto made = make_span(own, parent, service + '.' + method, "call", outcome);
+  made.kind = span_kind::server;
+  made.attributes.insert(
+      {{"rpc.system", "understudy"}, {"rpc.service", service}, {"rpc.method", method}});
+  if (request.type != capnp::typeId<message::Invoke>()) return made;
+  const auto call = request.body->getRoot<message::Invoke>().asReader();
+  made.name = method + (call.getCancels() ? " cancel" : call.hasResume() ? " resume" : "");
+  entities::name_entity(made, call.getEntity().cStr(), text_of(call.getKey()));
+  return made;
+}
+
+}  // namespace
+
+std::optional<observed_call> observe_call(const node_context& node, const std::string& service,
+                                          const execute_request& request) {
+  if (!request.counted_as || !node.telemetry) return std::nullopt;
+  const auto parent =
+      node.tracer ? node.tracer->sample_call(request.options.traceparent) : trace_context{};
+  if (!parent && !request.has_late_reply) return std::nullopt;
+  const auto own = parent ? node.tracer->start_span(parent) : trace_context{};
+  const auto start_ns = own ? node.tracer->read_clock().now_ns() : 0;
+  auto on_outcome = [&node, &service, request, own, parent, start_ns,
+                     started_at = node.ports.clock->now()](call_outcome result) {
+    const request_sample sample{node.telemetry->series_of_type(service, *request.counted_as),
+                                result_of(result.kind, result.reason),
+                                node.ports.clock->now() - started_at, 1,
+                                says_request_is_open(request, result)};
+    if (request.has_late_reply) node.telemetry->record({&sample, 1});
+    if (own) {
+      const auto* outcome = request_result_names[static_cast<std::size_t>(sample.result)];
+      auto made = make_call_span(node, service, request, own, parent,
+                                 sample.is_open ? "accepted" : outcome);
+      made.start_ns = start_ns;
+      made.end_ns = start_ns + sample.latency.count();
+      node.tracer->report(made);
+    }
+    request.callback(std::move(result));
+  };
+  return observed_call{std::move(on_outcome), own ? own.encode() : std::string{}};
+}
+
+}  // namespace understudy

@@ -1,6 +1,6 @@
 // Polls GET /api/v1/cluster and draws the verdict, the key figures, the nodes and the supervision tree.
 
-import {byId, bytes, clock, count, duration, explanation, h, number, offer, percent, request, sentence, show, table} from "./dom.js";
+import {byId, bytes, clock, count, duration, explanation, h, LATENCY_US_MAX, number, offer, percent, request, sentence, show, table} from "./dom.js";
 import {showGrid} from "./grid.js";
 import {showHistory} from "./history.js";
 import {prepareLookup, showDeadLetters, withEntityLinks} from "./tools.js";
@@ -47,10 +47,15 @@ function showStale(problem) {
 function showFigures({availability, requests, outages, time_ms: now}) {
   const isOngoing = outages.some(each => each.ongoing);
   const figure = (id, label, value, detail, tone = "") => h("div", {id}, h("span", label), h(`strong.${tone}`, value), h("small", detail));
-  const share = (id, label, {requests: total, answered, percent: value}) => figure(id, label, percent(value),
-    total === 0 ? "no requests" : answered < total ? `${number(total - answered)} of ${number(total)} requests failed`
-      : isOngoing ? "waiting requests count later" : `${number(total)} of ${number(total)} answered`,
-    value == null || value >= 99.9 ? "" : value >= 99 ? "warn" : "bad");
+  // An open request is not answered yet, but may wait for a person, and so does not color the figure.
+  const share = (id, label, {requests: total, answered, open, percent: value}) => {
+    const failed = total - answered - open;
+    return figure(id, label, percent(value),
+      total === 0 ? "no requests" : failed > 0 ? `${number(failed)} of ${number(total)} requests failed${open > 0 ? `, ${number(open)} still open` : ""}`
+        : open > 0 ? `${number(open)} of ${number(total)} requests still open`
+          : isOngoing ? "waiting requests count later" : `${number(total)} of ${number(total)} answered`,
+      failed <= total / 1000 ? "" : failed <= total / 100 ? "warn" : "bad");
+  };
   const recent = values => values.slice(-3).reduce((sum, value) => sum + value, 0) / Math.max(1, Math.min(3, values.length));
   const rate = recent(requests.all.done) + recent(requests.all.rejected);
   const p99 = requests.all.p99_us.slice(-3).findLast(value => value != null);
@@ -59,7 +64,7 @@ function showFigures({availability, requests, outages, time_ms: now}) {
     share("last-5-minutes", "Last 5 minutes", availability.last_5_minutes),
     share("since-start", `Since the start, ${duration(now - availability.start_ms)} ago`, availability.since_start),
     figure("rate-now", "Answered per second", number(rate < 10 ? Math.round(rate * 10) / 10 : Math.round(rate)),
-      p99 == null ? "no answered requests" : `99 % within ${duration(p99 / 1000)}`),
+      p99 == null ? "no answered requests" : p99 >= LATENCY_US_MAX ? `1 % or more took over ${duration(p99 / 1000)}` : `99 % within ${duration(p99 / 1000)}`),
     figure("outage-count", "Outages", number(outages.length), outages.length === 0 ? "none so far"
       : isOngoing ? "the service is interrupted now" : `longest: ${duration(Math.max(...outages.map(each => each.length_ms)))}`, isOngoing ? "bad" : ""));
 }

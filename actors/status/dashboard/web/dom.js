@@ -91,6 +91,9 @@ export function duration(ms) {
   return ms < 172800e3 ? `${Math.round(ms / 3600e3)} h` : `${Math.round(ms / 86400e3)} days`;
 }
 
+/** The highest bound of the nodes' latency histograms. */
+export const LATENCY_US_MAX = 10e6;
+
 export function bytes(value) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(value, 1)) / 10));
   return `${digits(value / 1024 ** power)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;

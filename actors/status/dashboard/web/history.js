@@ -1,6 +1,6 @@
 // Draws everything with a time axis: the charts, the timeline, the outages and the events. Works with Chart.js 3 and 4.
 
-import {byId, clock, count, duration, h, number, offer, percent, show, table} from "./dom.js";
+import {byId, clock, count, duration, h, LATENCY_US_MAX, number, offer, percent, show, table} from "./dom.js";
 
 const LANES_MAX = 12;
 const OUTCOMES = {error: "internal error", unknown: "timed out", unavailable: "not executed", rejected: "rejected", done: "done"};
@@ -12,6 +12,7 @@ let shown;
 const color = name => getComputedStyle(document.body).getPropertyValue(`--${name}`).trim();
 const nameOf = series => `${series.service}: ${series.type}`;
 const latency = microseconds => duration(microseconds == null ? null : microseconds / 1000);
+const quantile = microseconds => microseconds >= LATENCY_US_MAX ? `over ${latency(microseconds)}` : latency(microseconds);
 
 /** Returns the displayed period in milliseconds. The period ends with the last complete second. */
 function periodOf({requests}) {
@@ -69,7 +70,7 @@ function showCharts(cluster, period) {
   show(byId("types"), types.length === 0 ? h("p.soft", "No client has sent a request in the last 5 minutes.") : table(
     ["Last 5 minutes", "Requests", "Answered", "p50", "p99"],
     types.map(each => ({cells: [h("button.link", nameOf(each)), number(each.window.requests), percent(each.window.percent),
-      latency(each.window.p50_us), latency(each.window.p99_us)]}))));
+      quantile(each.window.p50_us), quantile(each.window.p99_us)]}))));
 }
 
 /** Creates one lane of the timeline from spans with `start`, `end`, `kind` and `text`. */

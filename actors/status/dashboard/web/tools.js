@@ -108,15 +108,34 @@ export async function prepareLookup(cluster) {
   byId("lookup-card").hidden = entityTypes.length === 0;
 }
 
+/** Describes the start and the duration of a step or its undo. */
+function describePeriod({start_ms: start, duration_ms: ms, ended}) {
+  const length = ms < 1000 ? `${ms} ms` : ms < 120e3 ? `${(Math.floor(ms / 100) / 10).toFixed(1)} s` : wholeUnits(ms);
+  return `started ${new Date(start).toISOString()}, ${ended ? `took ${length}` : `${length} so far`}`;
+}
+
+function wholeUnits(ms) {
+  const seconds = Math.floor(Math.max(ms, 0) / 1000);
+  return seconds < 120 ? `${seconds} s` : seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
+}
+
+/** Returns the lines that the command `entities inspect` prints for a flow. */
+function describeFlow({phase, failed_step: failed, reason, steps, step, since_ms: since, awaits = [], trace_id: trace}, now) {
+  return [`flow: ${phase}${reason == null ? "" : ` after ${failed} failed: ${reason}`}`,
+    ...steps.map(({name, status, run, undo, awaited}) => `  ${name}: ${status}${run ? `, ${describePeriod(run)}` : ""}` +
+      `${undo ? `; undo ${describePeriod(undo)}` : ""}${awaited ? `, awaited answers: ${awaited}` : ""}`),
+    ...(step ? [`at step ${step} for ${wholeUnits(now - since)}`] : []), ...awaits.map(each => `awaits ${each}`),
+    ...(trace ? [`trace: ${trace}`] : [])];
+}
+
 /** Returns the text for a response about one entity. An operator's report starts with the state. */
 function describeEntity(response) {
   if (!response.ok) return response.body.includes('"exists":false') ? "The entity does not exist." : explanation(response);
   if (!canOperate) return response.body;
-  const {exists, state, entity: _entity, time_ms: _now, ...parts} = JSON.parse(response.body);
+  const {exists, state, entity: _entity, time_ms: now, flow, ...parts} = JSON.parse(response.body);
   const details = Object.entries(parts).filter(([, value]) => value != null && value.length !== 0);
-  const {step, since_ms: since, awaits = []} = parts.flow ?? {};
   return [exists ? JSON.stringify(state) : "The entity does not exist.",
-    ...(step ? [`at step ${step} since ${new Date(since).toLocaleString()}`] : []), ...awaits.map(each => `awaits ${each}`),
+    ...(flow ? describeFlow(flow, now) : []),
     ...details.map(([name, value]) => `${name}: ${JSON.stringify(value, null, 2)}`)].join("\n");
 }
 

@@ -11,8 +11,9 @@ Requires wrk and redis-benchmark. A MODE selects another measurement:
   --restate DIRECTORY   compares with Restate, after `npm install @restatedev/restate-server @restatedev/restate-sdk` in DIRECTORY
   --kv PROGRAM          compares kv with the kv of another commit
   --http-threads N      compares the CPU time of counter's calls with N HTTP threads and with one
+  --tracing SAMPLE      compares calls with tracing at SAMPLE, such as 0.01, and without; the target is a ratio of 0.9
 """
-import argparse, contextlib, itertools, json, pathlib, re, statistics, subprocess, sys, time
+import argparse, contextlib, http.server, itertools, json, pathlib, re, statistics, subprocess, sys, threading, time
 
 sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
@@ -36,8 +37,8 @@ def build_race():
 
 
 @contextlib.contextmanager
-def running(program, service, partitions=1, embeds=False, leader_settings=""):
-    settings = f'profile = "lan"\n[service.{service}]\nreplication = "leader-follower"\npartitions = {partitions}'
+def running(program, service, partitions=1, embeds=False, leader_settings="", tables=""):
+    settings = f'profile = "lan"\n[service.{service}]\nreplication = "leader-follower"\npartitions = {partitions}\n{tables}'
     with Cluster(program, settings, redis=service == "kv", node_settings={"a": "priority = 2\n" + leader_settings} if partitions == 1 else {}) as cluster:
         cluster.start("bc" if embeds else "abc")
         if embeds:
@@ -190,6 +191,37 @@ def compare_http_threads(stack):
     print_rounds(lambda: {name: value for each in zip(names, *map(cpu_us_per_call, clusters)) for name, value in compared(*each).items()})
 
 
+class Collector(http.server.BaseHTTPRequestHandler):
+    spans = 0
+
+    def do_POST(self):
+        Collector.spans += self.rfile.read(int(self.headers["Content-Length"])).count(b'"spanId"')
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def compare_with_tracing(race, stack):
+    collector = http.server.HTTPServer(("127.0.0.1", 0), Collector)
+    threading.Thread(target=collector.serve_forever, daemon=True).start()
+    table = f'[tracing]\nendpoint = "http://127.0.0.1:{collector.server_port}/v1/traces"\nsample = {options.tracing}'
+    clusters = [stack.enter_context(running(race, "race", tables=tables)) for tables in (table, "")]
+    for cluster in clusters:
+        wait_for_leaders(cluster)
+
+    def rate(cluster, request):
+        per_second = wrk(cluster, RUNNER + "KEY/" + request, AMOUNT, 64)[0]
+        drain(cluster)
+        return per_second
+
+    for name, request in ("traced calls", "Add"), ("traced calls that send", "Pay"):
+        print_rounds(lambda: compared(name + ", per second", *(rate(cluster, request) for cluster in clusters)))
+    print(f"the collector has received {Collector.spans:,} spans")
+
+
 def print_rounds(measure):
     """Prints the median and the range of each figure that `measure` returns."""
     rounds = [measure() for _ in range(options.rounds)]
@@ -233,6 +265,7 @@ if __name__ == "__main__":
     for name in "build", "--plot", "--restate", "--kv":
         parser.add_argument(name, type=lambda text: pathlib.Path(text).resolve())
     parser.add_argument("--http-threads", type=int)
+    parser.add_argument("--tracing", type=float)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2)
     parser.add_argument("--no-build", action="store_true")
@@ -242,6 +275,8 @@ if __name__ == "__main__":
             compare_with_kv(exits)
         elif options.http_threads:
             compare_http_threads(exits)
+        elif options.tracing is not None:
+            compare_with_tracing(build_race(), exits)
         elif options.plot:
             plot(build_race())
         else:

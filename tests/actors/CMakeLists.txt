@@ -3,6 +3,7 @@ understudy_schemas(TARGET flows_schemas FILES entity/flows.capnp)
 understudy_schemas(TARGET raft_test_schemas FILES leader_follower/test_schema.capnp)
 understudy_schemas(TARGET router_test_schemas FILES router/echo.capnp)
 understudy_schemas(TARGET singleton_test_schemas FILES singleton/tickets.capnp)
+understudy_schemas(TARGET tracing_test_schemas FILES tracing/loops.capnp)
 understudy_schemas(TARGET upgrade_schemas FILES node/versions.capnp)
 set(simulated understudy::testkit understudy::checkers understudy::record_counter understudy::kv_service)
 
@@ -30,3 +31,4 @@ understudy_test(router_test LABEL sim FOLDER router LINK ${simulated} router_tes
 understudy_test(singleton_test LABEL sim FOLDER singleton LINK ${simulated} singleton_test_schemas)
 understudy_test(status_test LABEL unit FOLDER status LINK understudy::app understudy::processes runtime_test_schemas)
 understudy_test(testkit_test LABEL sim FOLDER testkit LINK ${simulated})
+understudy_test(tracing_test LABEL sim FOLDER tracing LINK understudy::testkit understudy::client orders_schemas tracing_test_schemas)

@@ -240,6 +240,8 @@ app make_application(const cluster_config& config, outside_world& outside) {
   if (config.find_service("echo")) made.services.push_back(make_echo(outside));
   if (config.find_service("counter")) made.services.push_back(counter_service());
   if (config.find_singleton("desk")) made.actors = {on_one_node<desk>("desk", &outside)};
+  if (config.tracing.sample)
+    made.on_span = [&outside](const span& finished) { outside.spans.push_back(finished); };
   return made;
 }
 

@@ -18,7 +18,8 @@
 
 namespace understudy::swarm {
 
-/// What the handlers have done outside the replicated state. All maps have the job's id as key.
+/// What the handlers have done outside the replicated state. The first maps have the job's id as
+/// key.
 struct outside_world {
   std::function<duration()> now;
   std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
@@ -26,6 +27,7 @@ struct outside_world {
   std::map<std::uint64_t, std::set<Order::Action>> actions;  ///< By the partners of a `journey`.
   /// The singleton's epoch at the start of each of its handlers, by virtual time and node.
   std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
+  std::vector<span> spans;
   bool has_run_second_version = false;
 };
 

@@ -48,13 +48,17 @@ class inbox_reader {
   std::multiset<std::uint64_t> logged;  ///< The jobs that an entity has named in the log.
 
   std::size_t count(std::uint64_t id, mark_kind kind, int copy = 0) {
-    const auto [found, is_new] = marks_.try_emplace(inbox_key(id, copy));
+    return marks_of(inbox_key(id, copy)).count(mark_of(id, kind));
+  }
+
+  const std::multiset<std::uint64_t>& marks_of(const std::string& key) {
+    const auto [found, is_new] = marks_.try_emplace(key);
     if (is_new) {
       const auto read = must_succeed(
           cluster_, cluster_.client(cluster_.reachable().front()).read(ref<inbox>{found->first}));
       for (const auto mark : read.reply().getMarks()) found->second.insert(mark);
     }
-    return found->second.count(mark_of(id, kind));
+    return found->second;
   }
 
  private:
@@ -228,6 +232,34 @@ std::string audit_watches(const client_record& record, deployment& cluster) {
         (watch.values.empty() || watch.values.back() != newest))
       return "a watch has not reached the newest state" + story;
   }
+  return {};
+}
+
+std::string audit_spans(deployment& cluster, bool is_calm) {
+  const bool keeps_commits = cluster.keeps_commits("shop") && cluster.keeps_commits("depot");
+  std::map<std::string, const span*> by_id;
+  std::map<std::string, std::size_t> deliveries;  // By inbox.
+  for (const auto& each : cluster.outside.spans) {
+    if (each.trace_id.size() != 32 || each.span_id.size() != 16 || each.end_ns < each.start_ns)
+      return "a span is malformed\n  " + each.name;
+    if (!by_id.emplace(each.span_id, &each).second && keeps_commits)
+      return "a span was reported twice\n  " + each.name;
+    if (each.name == "inbox.Deliver" && !each.is_error)
+      ++deliveries[std::get<std::string>(each.attributes.at("understudy.entity.key"))];
+  }
+  for (const auto& each : cluster.outside.spans)
+    if (const auto parent = by_id.find(each.parent_id);
+        parent == by_id.end() ? is_calm && !each.parent_id.empty()
+                              : parent->second->trace_id != each.trace_id)
+      return "a span has no parent in its trace\n  " + each.name;
+  if (deliveries.empty() || !keeps_commits ||
+      promises_of(cluster, cluster.config().find_service("depot") ? "depot" : "shop").pattern !=
+          replication_pattern::leader_follower)
+    return {};
+  inbox_reader inboxes{cluster};
+  for (const auto& [key, count] : deliveries)
+    if (count > inboxes.marks_of(key).size())
+      return "a span reports work as done that was not committed\n  inbox " + key;
   return {};
 }
 

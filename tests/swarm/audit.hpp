@@ -16,6 +16,9 @@ std::string audit_registers(const client_record& record, deployment& cluster);
 std::string audit_jobs(const client_record& record, deployment& cluster);
 /// Checks that each watch has seen committed states in order, and has reached the newest state.
 std::string audit_watches(const client_record& record, deployment& cluster);
+/// Checks that the spans form trees, and report no more work as done than was committed. If no node
+/// has stopped (`is_calm`), also checks that no parent is missing.
+std::string audit_spans(deployment& cluster, bool is_calm);
 /// Checks that a singleton or a virtual address with a lease never had two holders.
 std::string audit_leases(deployment& cluster);
 

@@ -181,6 +181,10 @@ cluster_file draw_cluster_file(choices& draw) {
   draw_keys(file, draw, "cluster", {{"users", {"'users.toml'"}}}, 0.5);
   for (int i = 0; i < count; ++i) draw_node(file, draw, {static_cast<char>('a' + i)});
   draw_settings(file, draw, 0.5);
+  // The program sets its hook if the file has `sample`. The collector is never reachable.
+  draw_keys(file, draw, "tracing", {{"sample", {"0.2", "1", "1"}}}, 0.4);
+  if (file.shared.contains("tracing"))
+    draw_keys(file, draw, "tracing", {{"endpoint", {"'http://collector/v1/traces'"}}}, 0.3);
   return file;
 }
 

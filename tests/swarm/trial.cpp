@@ -288,6 +288,7 @@ class trial {
     require("safety", audit_registers(record_, cluster_));
     require("safety", audit_jobs(record_, cluster_));
     require("safety", audit_leases(cluster_));
+    require("spans", audit_spans(cluster_, plan_.faults.empty() && plan_.commands.empty()));
     require_soon(
         cluster_, "safety", [this] { return audit_watches(record_, cluster_); },
         2 * cluster_.config().timing.request_timeout);

@@ -1,48 +1,58 @@
 #pragma once
-/// Detects that one channel or effect is overloaded, and then tells how many new flows it can take.
+/// Detects that one channel or effect is overloaded, and then limits the new flows that await it.
 ///
 /// By Little's law, new work waits for the length of the queue divided by its rate. Only progress
 /// is measured, so a receiver that is down never counts as overloaded. The faster of two intervals
 /// counts, so neither does a single stall.
 ///
-/// An overload begins when the wait exceeds a bound, and ends after an interval in which nothing
-/// has waited. In between, the allowances steer the wait to half of the bound: the queue then
-/// neither runs empty nor delays the accepted flows much.
+/// An overload begins when the wait exceeds a bound. It ends after an interval in which nothing has
+/// waited, or when the progress stops. In between, the allowances steer the wait to half of the
+/// bound: the queue then neither runs empty nor delays the accepted flows much.
 
 #include "runtime/entity/flow_admission.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
 
 namespace understudy::entities {
 
+/// One observation of a queue.
+struct queue_progress {
+  std::uint64_t done = 0;       ///< The items that have just ended.
+  std::uint64_t waiting = 0;    ///< The items that have not had their turn.
+  std::string awaiting_entity;  ///< The entity type that has awaited the ended items, or empty.
+};
+
 class backlog_meter {
  public:
-  /// Records that `done` items have ended, while `waiting` items have not had their turn.
-  /// @returns the queue's new allowance, or nullopt if the earlier one, if any, still holds.
-  std::optional<flow_allowance> on_progress(time_point now, std::uint64_t done,
-                                            std::uint64_t waiting, duration request_timeout) {
+  /// Records the progress of the queue `name`. At the end of an interval, updates the allowances of
+  /// that queue in `admission`.
+  void on_progress(const std::string& name, queue_progress progress, time_point now,
+                   duration request_timeout, flow_admission& admission) {
     // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
     const duration wait_max = request_timeout / 20;
-    if (waiting == 0 && !is_overloaded_) return reset();
-    if (done == 0) return std::nullopt;
-    done_ += static_cast<std::int64_t>(done);
-    has_waited_ |= waiting > 0;
+    if (overloaded_until_ ? now >= *overloaded_until_ : progress.waiting == 0) *this = {};
+    if (progress.done == 0 || (progress.waiting == 0 && !overloaded_until_)) return;
+    if (!progress.awaiting_entity.empty()) entities_.insert(std::move(progress.awaiting_entity));
+    done_ += static_cast<std::int64_t>(progress.done);
+    has_waited_ |= progress.waiting > 0;
     since_ = std::min(since_, now);
-    if (now - since_ < wait_max) return std::nullopt;
-    if (!has_waited_) {
-      reset();
-      return flow_allowance{};
-    }
+    if (now - since_ < wait_max) return;
+
+    const bool has_waited = std::exchange(has_waited_, false);
     const auto faster = end_interval(now);
-    const auto length = static_cast<std::int64_t>(waiting);
-    is_overloaded_ |= faster.per_item * length > wait_max;
-    if (!is_overloaded_) return std::nullopt;
+    const auto length = static_cast<std::int64_t>(progress.waiting);
+    if (!overloaded_until_ && faster.per_item * length <= wait_max) return;
+    overloaded_until_ = has_waited ? now + std::min(2 * faster.length, request_timeout) : now;
     const auto target = std::max<std::int64_t>(wait_max / 2 / faster.per_item, 1);
     // The queue shows a correction late, so correcting the whole error would overshoot.
-    return flow_allowance{(target - length) / 2, now + 2 * faster.length};
+    for (const auto& entity : entities_)
+      admission.set(entity, name,
+                    {(target - length) / 2 / std::ssize(entities_), *overloaded_until_});
   }
 
  private:
@@ -51,17 +61,11 @@ class backlog_meter {
     duration per_item{0};
   };
 
-  std::nullopt_t reset() {
-    *this = {};
-    return std::nullopt;
-  }
-
   /// Starts a new interval, and returns the faster of the last two.
   interval end_interval(time_point now) {
     const auto length = now - std::exchange(since_, now);
     const interval latest{length, std::max(length / std::exchange(done_, 0), duration{1})};
     const auto previous = std::exchange(previous_, latest);
-    has_waited_ = false;
     return latest.per_item < previous.per_item ? latest : previous;
   }
 
@@ -69,7 +73,9 @@ class backlog_meter {
   std::int64_t done_ = 0;
   interval previous_;
   bool has_waited_ = false;  ///< True if an item has waited in the current interval.
-  bool is_overloaded_ = false;
+  /// The end of the current allowances, or nullopt without an overload.
+  std::optional<time_point> overloaded_until_;
+  std::set<std::string> entities_;  ///< The types that have awaited the queue since it was empty.
 };
 
 }  // namespace understudy::entities

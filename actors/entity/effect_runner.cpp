@@ -336,10 +336,10 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
     const auto queue = work.effects.find(destination);
     const auto count =
         queue == work.effects.end() ? 0 : queue->second.size() - queue->second.failed_count();
-    const auto allowance = meters_[{id.first, destination}].on_progress(
-        relay_.now(), 1, count - std::min(count, slots), relay_.node().timing.request_timeout);
-    if (allowance && effect.getWantsAnswer())
-      work.admission.set(effect.getSender().getName(), destination, *allowance);
+    const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
+    meters_[{id.first, destination}].on_progress(
+        destination, {1, count - std::min(count, slots), awaiting}, relay_.now(),
+        relay_.node().timing.request_timeout, work.admission);
   });
 }
 

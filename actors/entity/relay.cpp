@@ -270,12 +270,11 @@ class channel_driver : driver_context {
           if ((*reply)->getIsPostponed()) return pacer_.end(progress, relay_retry_delay);
           const auto waiting =
               std::max(progress.newest_number, through.getNumber()) - through.getNumber();
-          const auto allowance = progress.meter.on_progress(actor_.now(), handled,
-                                                            (*reply)->hasBlocked() ? 0 : waiting,
-                                                            actor_.node().timing.request_timeout);
-          if (allowance)
-            owner_.index.with(partition_,
-                              [&](auto& work) { work.admission.set(entity, channel, *allowance); });
+          owner_.index.with(partition_, [&](partition_work& work) {
+            progress.meter.on_progress(
+                channel, {handled, (*reply)->hasBlocked() ? 0 : waiting, entity}, actor_.now(),
+                actor_.node().timing.request_timeout, work.admission);
+          });
           if (through.getNumber() > 0) {
             progress.delivered = {through.getCreatedMillis(), through.getNumber()};
             progress.stuck_for = {};

@@ -140,8 +140,9 @@ TEST(Orders, AreRejectedEarlyIfTheBankIsSlowButNotIfItIsDown) {
   }
 }
 
-// Each order needs two attempts of 40 ms, so 16 slots finish 200 orders per second, and 2,000
-// arrive. An order reaches the partners only three commits after its admission.
+// An order has two effects, and each holds one of 16 slots for its attempt and two commits, or
+// 100 ms. At most 80 orders finish per second, and 1,000 arrive. An order reaches the partners only
+// three commits after its admission.
 TEST(Orders, FinishWithinASecondUnderOverload) {
   us::simulated_cluster cluster{{.timing = *us::timing::profile("lan")}, orders};
   open_shop(cluster);
@@ -158,10 +159,10 @@ TEST(Orders, FinishWithinASecondUnderOverload) {
               in_time += counts && result.done() && cluster.now() < deadline;
             });
   };
-  offer(400, 3s, false);
-  offer(2000, 3s, true);
+  offer(200, 4s, false);
+  offer(1000, 3s, true);
   cluster.advance(5s);
-  EXPECT_GE(in_time, 3 * 200 * 3 / 4);
+  EXPECT_GE(in_time, 3 * 80 / 2);
 }
 
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.

@@ -9,9 +9,15 @@ namespace understudy {
 
 namespace {
 
-bool says_request_is_open(const execute_request& request, const call_outcome& result) {
-  return request.has_late_reply && result.kind == outcome_kind::done &&
-         entities::stored_record<message::LateReply>(result.reply)->isOpen();
+/// Returns the outcome that the client gets, which a late reply wraps.
+std::string_view outcome_for_client(const execute_request& request, const call_outcome& result) {
+  if (!request.has_late_reply || result.kind != outcome_kind::done)
+    return request_result_names[static_cast<std::size_t>(result_of(result.kind, result.reason))];
+  const entities::stored_record<message::LateReply> late{result.reply};
+  return late->isReply()       ? "done"
+         : late->isOpen()      ? "accepted"
+         : late->isCancelled() ? "cancelled"
+                               : "unknown";
 }
 
 /// Takes the names from the metrics, so that a client cannot invent any.
@@ -42,15 +48,13 @@ std::optional<observed_call> observe_call(const node_context& node, const std::s
   const auto start_ns = own ? node.tracer->read_clock().now_ns() : 0;
   auto on_outcome = [&node, &service, request, own, parent, start_ns,
                      started_at = node.ports.clock->now()](call_outcome result) {
+    const auto outcome = outcome_for_client(request, result);
     const request_sample sample{node.telemetry->series_of_type(service, *request.counted_as),
                                 result_of(result.kind, result.reason),
-                                node.ports.clock->now() - started_at, 1,
-                                says_request_is_open(request, result)};
+                                node.ports.clock->now() - started_at, 1, outcome == "accepted"};
     if (request.has_late_reply) node.telemetry->record({&sample, 1});
     if (own) {
-      const auto* outcome = request_result_names[static_cast<std::size_t>(sample.result)];
-      auto made = make_call_span(node, service, request, own, parent,
-                                 sample.is_open ? "accepted" : outcome);
+      auto made = make_call_span(node, service, request, own, parent, outcome);
       made.start_ns = start_ns;
       made.end_ns = start_ns + sample.latency.count();
       node.tracer->report(made);

@@ -80,7 +80,8 @@ void attempt_trace::end_request(const trace_context& traced, const http::request
   made.end_ns = clock_.now_ns();
   made.attributes["http.request.method"] = request.method;
   if (status != 0) made.attributes["http.response.status_code"] = std::int64_t{status};
-  name_server(made, request.url);
+  // A password with an unescaped '/' would look like the host, but such a URL reaches no server.
+  if (status != 0 || request.url.find('@') == std::string::npos) name_server(made, request.url);
   const std::lock_guard lock{mutex_};
   requests_.push_back(std::move(made));
 }

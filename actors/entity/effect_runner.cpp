@@ -302,12 +302,13 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
 }
 
 void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  const bool is_first_try = !std::exchange(ended->defers_answer, true);
   client_.submit(
       id.first,
       [&](auto request) {
         auto result = request.initFinishEffect();
         result.setKey(data_of(id.second));
-        result.setDeliversAnswer(!std::exchange(ended->defers_answer, true));
+        result.setDeliversAnswer(is_first_try);
         result.setMayHaveActed(ended->may_have_acted);
         result.setHasCrashed(ended->result == attempt::result_kind::crashed);
         if (!ended->error_code.empty()) result.setErrorCode(ended->error_code);
@@ -316,11 +317,14 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
         result.setReply(data_of(ended->content));
         result.setReplyType(ended->handler->reply.getProto().getId());
       },
-      [this, id, ended](const outbox_reply* reply) {
+      [this, id, ended, is_first_try](const outbox_reply* reply) {
         if (reply == nullptr && is_pending(id))
           return relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
+        // If the record is gone, a cancellation came first, or else an earlier try of this commit.
+        if (reply != nullptr && (*reply)->getTotal() == 0 && is_first_try)
+          ended->is_abandoned = true;
         if (ended->result != attempt::result_kind::crashed)
-          report_attempt(*ended, reply == nullptr                              ? "unknown"
+          report_attempt(*ended, reply == nullptr || (*reply)->getTotal() == 0 ? "unknown"
                                  : ended->result == attempt::result_kind::done ? "done"
                                                                                : "rejected");
         failures_.erase(id);

@@ -163,16 +163,17 @@ class span_exporter final : public node_actor {
         handle(), task{[this, batch] { on_sent(*batch); }});
   }
 
-  /// Logs only the first of consecutive failures.
   void on_sent(const span_batch& batch) {
     is_sending_ = false;
     claim_.remove(batch.bytes);
     const auto lost = batch.lost.value_or(batch.spans.size());
     node().tracer->count_dropped(span_loss::export_failed, lost);
-    if (!std::exchange(is_failing_, lost > 0) && lost > 0)
+    if (lost > 0 && now() >= next_log_at_) {
+      next_log_at_ = now() + std::chrono::minutes{1};
       node().ports.log->write(severity::event,
                               "spans are dropped, because the collector does not take them: " +
                                   printable(batch.failure) + "; check tracing.endpoint");
+    }
     schedule_batch();
   }
 
@@ -183,7 +184,7 @@ class span_exporter final : public node_actor {
   std::stop_source stop_;
   bool is_scheduled_ = false;
   bool is_sending_ = false;
-  bool is_failing_ = false;
+  time_point next_log_at_{};
 };
 
 }  // namespace

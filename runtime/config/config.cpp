@@ -388,6 +388,10 @@ tracing_config read_tracing(const toml_reader& from) {
     from.fail("endpoint",
               "must be the full URL of a collector's OTLP/HTTP receiver, such as "
               "\"http://127.0.0.1:4318/v1/traces\"");
+  if (url.find_first_of("@?") != url.npos)
+    from.fail("endpoint",
+              "must have neither credentials nor a query, because every reader sees the settings; "
+              "let a collector next to the nodes log in to your backend");
   if (from.has("sample")) tracing.sample = from.number_or("sample", 0, 1, 1);
   return tracing;
 }

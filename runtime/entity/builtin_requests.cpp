@@ -140,6 +140,7 @@ class outbox_step {
   void finish_effect(OutboxRequest::FinishEffect::Reader result) {
     const auto channel = channel_name{owner_.name(), partition_, 0}.text();
     const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
+    reply_.setTotal(outbox_.get(section::effect, text_of(result.getKey())) ? 1 : 0);
     dispatcher_.finish_effect(result);
     if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused() ||
         stored_position(outbox_.get(section::inbox, channel))->getNumber() != last)

@@ -493,8 +493,10 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setBackoffMillisMin(staged.backoff_ms_min);
   sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
-  if (auto trace = trace_of_new_work()) {
-    trace.is_link = staged.is_timer() && input_.pending.hasReceiver() &&
+  if (auto trace = trace_of_new_work();
+      trace && &staged - outgoing_.data() < trace_context::depth_max) {
+    // A step that polls is still a part of its flow's trace, until the trace is too deep.
+    trace.is_link = staged.is_timer() && staged.tag.step == 0 && input_.pending.getType() == type &&
                     kind_of(input_.pending) == work_kind::timer &&
                     !mutant(bug::periodic_timer_keeps_trace);
     sent.setTrace(data_of(trace.encode()));

@@ -160,7 +160,8 @@ class job_step {
       sent.setBody(stored_.getBody());
       sent.setWantsAnswer(stored_.getWantsAnswer());
       copy_marks(stored_, sent);
-      records_.copy_trace(stored_, sent);
+      // A fan-out over a million rows must not make a trace of a million spans.
+      if (job_.getSent() < trace_context::depth_max) records_.copy_trace(stored_, sent);
       sent.setPurpose(StoredMessage::Purpose::WORK);
       if (stored_.getStep() != 0) await_answer(records_, sent, /*is_effect=*/false);
     });

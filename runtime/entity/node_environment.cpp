@@ -3,6 +3,8 @@
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/memory_account.hpp"
+#include "runtime/node/memory_limit.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 #include "runtime/telemetry/tracer.hpp"
 
@@ -60,10 +62,33 @@ struct report_publisher {
 
 /// Estimates the bytes of memory that a waiting report takes.
 std::size_t bytes_of_report(const work_report& report) {
+  constexpr std::size_t overhead_bytes = 128;  // The node of the map, and the names.
   const auto* line = std::get_if<log_line>(&report);
   const auto* finished = std::get_if<span>(&report);
-  return sizeof report + (line != nullptr ? line->key.size() + line->text.size() : 0) +
+  return overhead_bytes + sizeof report +
+         (line != nullptr ? line->key.size() + line->text.size() : 0) +
          (finished != nullptr ? footprint_of(*finished) : 0);
+}
+
+/// Tokens follow the monotonic clock, and so tell the age of their reports.
+std::uint64_t first_token_at(time_point time) {
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(time.time_since_epoch().count(), 0));
+}
+
+/// Drops the reports of requests that were refused or lost, which no commit will take. Beyond the
+/// limit, also drops the oldest reports that could still be committed.
+void drop_old_reports(const entity_host& host) {
+  const auto& node = host.node();
+  const auto bytes_max = node.memory ? node.memory->account()->bound(memory_use::spans) : 16u << 20;
+  const auto oldest_token = first_token_at(node.ports.clock->now() - node.timing.stall_timeout);
+  auto& reports = host.reports();
+  while (!reports.waiting.empty() &&
+         (reports.waiting_bytes > bytes_max || reports.waiting.begin()->first < oldest_token)) {
+    const auto oldest = reports.waiting.extract(reports.waiting.begin());
+    reports.waiting_bytes -= bytes_of_report(oldest.mapped());
+    if (std::holds_alternative<span>(oldest.mapped()))
+      node.tracer->count_dropped(span_loss::no_commit);
+  }
 }
 
 }  // namespace
@@ -134,35 +159,34 @@ tracer* node_environment::tracer() const {
   return host_.node().tracer.get();
 }
 
-/// The reports of a request that is never committed stay until newer reports displace them.
 void node_environment::report_after_commit(log_token& token, work_report report) {
-  constexpr std::size_t waiting_bytes_max = 8u << 20;
   auto& reports = host_.reports();
-  if (token.number == 0) token = {host_.node_name(), host_.incarnation(), ++reports.last_token};
+  if (token.number == 0) {
+    reports.last_token =
+        std::max(reports.last_token + 1, first_token_at(host_.node().ports.clock->now()));
+    token = {host_.node_name(), host_.incarnation(), reports.last_token};
+  }
   if (std::holds_alternative<span>(report) ? mutant(bug::span_before_commit)
                                            : mutant(bug::log_before_commit))
     return std::visit(report_publisher{host_.node(), owner_.name()}, report);
   reports.waiting_bytes += bytes_of_report(report);
   reports.waiting.emplace(token.number, std::move(report));
-  while (reports.waiting_bytes > waiting_bytes_max) {
-    const auto oldest = reports.waiting.extract(reports.waiting.begin());
-    reports.waiting_bytes -= bytes_of_report(oldest.mapped());
-    if (std::holds_alternative<span>(oldest.mapped()))
-      tracer()->count_dropped(span_loss::no_commit);
-  }
+  drop_old_reports(host_);
 }
 
 void publish_committed_reports(const entity_host& host, const hosted_service& owner,
                                std::string_view name, std::string_view value) {
   const stored_position token{value};
-  if (name != host.node_name() || token->getBytes() != host.incarnation()) return;
   auto& reports = host.reports();
-  const auto [first, last] = reports.waiting.equal_range(token->getNumber());
-  for (auto each = first; each != last; ++each) {
-    reports.waiting_bytes -= bytes_of_report(each->second);
-    std::visit(report_publisher{host.node(), owner.name()}, each->second);
+  if (name == host.node_name() && token->getBytes() == host.incarnation()) {
+    const auto [first, last] = reports.waiting.equal_range(token->getNumber());
+    for (auto each = first; each != last; ++each) {
+      reports.waiting_bytes -= bytes_of_report(each->second);
+      std::visit(report_publisher{host.node(), owner.name()}, each->second);
+    }
+    reports.waiting.erase(first, last);
   }
-  reports.waiting.erase(first, last);
+  if (!reports.waiting.empty()) drop_old_reports(host);
 }
 
 }  // namespace understudy::entities

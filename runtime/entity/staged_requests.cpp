@@ -151,7 +151,7 @@ void staged_requests::commit_end(const std::string& id, const request_end& how,
             : out.getAnswer().setRejection(flow.failure.value_or(how.reason));
     if (!is_done && !flow.error_code.empty()) out.setErrorCode(flow.error_code);
   };
-  report_end(*request, reply.empty() ? "cancelled" : "done");
+  report_end(*request, reply.empty() ? "cancelled" : flow.failure ? "failed" : "done");
   if (!mutant(bug::reply_keeps_request_open)) records_.erase(section::request, owner_ + id);
   if (request->getTicket() != 0)
     records_.erase(section::ticket, owner_ + sortable_hex(request->getTicket()));

@@ -6,6 +6,9 @@ $Cxx.namespace("loops");
 struct Runs { count @0 :UInt32; }
 struct Rounds { count @0 :UInt32; }
 
+struct Crowd { count @0 :UInt32; }
+struct Polls { count @0 :UInt32; }
+
 struct Hop { left @0 :UInt32; }
 struct Ring { left @0 :UInt32; }
 struct Knock {}

@@ -65,6 +65,31 @@ struct carousel : steps<carousel, loops::Rounds> {
   }
 };
 
+/// Sends 200 messages by a fan-out, or one by one.
+struct crier : entity<loops::Crowd> {
+  using tables = list<table<loops::Knock, "listeners">>;
+  using requests = list<loops::Begin, loops::Knock>;
+  void on(loops::Begin::Reader) {
+    for (int i = 0; i < 200; ++i) rows<loops::Knock>().edit(std::to_string(i));
+    send_each<loops::Hop, runner>(rows<loops::Knock>());
+  }
+  void on(loops::Knock::Reader) {
+    for (int i = 0; i < 200; ++i) send<loops::Hop>(ref<runner>{std::to_string(i)});
+  }
+};
+
+/// A flow whose step sets a timer five times.
+struct poller : steps<poller, loops::Polls> {
+  using requests = list<loops::Begin>;
+  using messages = list<loops::Ring>;
+  static auto plan() { return std::array{step{"poll", &poller::poll}}; }
+  void on(loops::Begin::Reader) { start_steps(); }
+  void poll() { timer<loops::Ring>(10ms).setLeft(4); }
+  void on(loops::Ring::Reader ring) {
+    if (ring.getLeft() > 0) timer<loops::Ring>(10ms).setLeft(ring.getLeft() - 1);
+  }
+};
+
 struct setup {
   tracing_config tracing = {.sample = 0};
   bool has_hook = true;
@@ -150,6 +175,8 @@ class traced_cluster {
     shop.add<runner>("runner").add<closed_door>("door");
     if (chosen.replication == replication_pattern::leader_follower)
       shop.add<carousel>("carousel")
+          .add<crier>("crier")
+          .add<poller>("poller")
           .add<order>("order")
           .add<product>("product")
           .add<order_shop::partners>("partners",
@@ -246,6 +273,8 @@ TEST(TracingTable, RefusesInvalidValues) {
   for (const std::string url : {"", "collector:4318", "http://collector:4318", "http:///v1/traces"})
     EXPECT_THAT(error_of("endpoint = '" + url + "'"),
                 HasSubstr("tracing.endpoint: must be the full URL"));
+  EXPECT_THAT(error_of("endpoint = 'https://id:token@collector/v1/traces'"),
+              HasSubstr("credentials"));
   EXPECT_THAT(error_of("sample = 2"), HasSubstr("tracing.sample"));
 }
 
@@ -290,7 +319,7 @@ TEST(Tracing, ShowsUndosAndNamesTheTraceInTheLogButCarriesNoPayload) {
   cluster->advance(1s);
   cluster.approve("o1");
   ASSERT_TRUE(placed.wait().done());
-  const std::string open = "order.Place > order.Place open > ";
+  const std::string open = "order.Place > order.Place open (error) > ";
   EXPECT_THAT(cluster.paths(),
               Contains(open + "order step charge (error) > partners.Charge (error)"));
   EXPECT_THAT(cluster.paths(), Contains(open + "order undo reserve > product.Restock"));
@@ -311,6 +340,10 @@ TEST(Tracing, ReportsNoWorkThatAFailoverUndoes) {
   cluster->advance(5s);
   EXPECT_EQ(cluster.metric("understudy_handled_total", "timer"), 2);
   EXPECT_EQ(cluster.named("runner.Ring timer").size(), 1u);
+  cluster->advance(timing{}.stall_timeout);
+  cluster.run<loops::Hop>(1);
+  cluster->advance(1s);
+  EXPECT_EQ(cluster.metric("understudy_spans_dropped_total", "no_commit"), 1);
 }
 
 TEST(Tracing, FollowsMessagesAndTimersWithSeveralWriters) {
@@ -331,6 +364,14 @@ TEST(Tracing, LetsARetryHaveAnotherSpan) {
         cluster.place("o1", 5, {.idempotency_key = 7, .traceparent = parent}).wait().done());
   EXPECT_EQ(cluster.named("order.Place").size(), 2u);
   EXPECT_EQ(cluster.named("order step charge").size(), 1u);
+}
+
+TEST(Tracing, GivesACallTheOutcomeThatItsClientGets) {
+  traced_cluster cluster{{.tracing = {.sample = 1}}};
+  EXPECT_EQ(cluster.client().resume<order_shop::Place>(ref<order>{"o1"}, "none").wait().outcome(),
+            outcome_kind::unknown);
+  EXPECT_THAT(describe_attributes(cluster.named("order.Place resume").at(0)),
+              HasSubstr("understudy.outcome=unknown"));
 }
 
 TEST(Tracing, StoresAndSendsNothingIfOffOrNotSampled) {
@@ -398,6 +439,25 @@ TEST(Tracing, EndsTheTraceOfAFlowThatLoopsAndOfAnEffectThatKeepsFailing) {
   for (const auto& each : cluster.named("carousel step turn")) turns.insert(each.span_id);
   EXPECT_EQ(turns.size(), trace_context::depth_max - 1u);
   EXPECT_EQ(cluster.named("door.Knock").size(), trace_context::depth_max);
+}
+
+TEST(Tracing, FollowsOnlyTheFirstMessagesOfAWideSend) {
+  traced_cluster cluster;
+  const auto fill = [](auto) {};
+  (void)cluster.client().call<loops::Begin>(ref<crier>{"c"}, fill, {.traceparent = sampled});
+  (void)cluster.client().call<loops::Knock>(ref<crier>{"c"}, fill, {.traceparent = sampled});
+  cluster->advance(5s);
+  EXPECT_EQ(cluster.metric("understudy_handled_total", "Hop"), 400);
+  EXPECT_EQ(cluster.named("runner.Hop").size(), 2u * trace_context::depth_max);
+}
+
+TEST(Tracing, KeepsTheRoundsOfAStepThatPolls) {
+  traced_cluster cluster;
+  (void)cluster.client().call<loops::Begin>(ref<poller>{"p"}, [](auto) {},
+                                            {.traceparent = sampled});
+  cluster->advance(2s);
+  EXPECT_EQ(cluster.named("poller.Ring timer").size(), 5u);
+  EXPECT_EQ(count_traces(cluster.spans), 1u);
 }
 
 TEST(Tracing, StartsALinkedTraceForEachRoundOfAPeriodicTimer) {

@@ -273,7 +273,7 @@ struct OutboxReply {
   # fetchMessages and fetchEffects: StoredMessage records. fireTimers: the keys of the timers that
   # must wait. listDeadLetters: StoredMessage records, with the ids in `ids`.
   ids @1 :List(Text);
-  total @2 :UInt64;          # The number of dead letters (listed or not), or of fired timers.
+  total @2 :UInt64;          # The number of dead letters (listed or not), of fired timers, or of finished effects.
   through @3 :ChannelPosition;  # deliver: the last message that the sender may erase.
   blocked @4 :Text;          # deliver and fireTimers: why a message must wait.
   events @5 :List(Text);     # Sentences for the operator's log.

@@ -493,6 +493,7 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setBackoffMillisMin(staged.backoff_ms_min);
   sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
+  // The limit of a trace's depth also limits the sends of one handler that continue the trace.
   if (auto trace = trace_of_new_work();
       trace && &staged - outgoing_.data() < trace_context::depth_max) {
     // A step that polls is still a part of its flow's trace, until the trace is too deep.

@@ -59,7 +59,7 @@ void report_ended_work(outbox& records, ended_work work, std::string_view key,
   records.report(std::move(work));
 }
 
-/// A periodic timer is sampled anew in each round. If it inherited the decision, one sampled call
+/// A periodic timer is sampled again in each round. If it inherited the decision, one sampled call
 /// could start an endless series of traces. A timer of a step that is not sampled stays so.
 handler_span::handler_span(outbox& records, message::StoredMessage::Reader pending,
                            const detail::handler_info& handler)

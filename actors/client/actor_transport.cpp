@@ -73,17 +73,24 @@ void check_service_name(const node_context& node, const std::string& name) {
 }
 
 /// Removes the end user from `options`, and returns that user. Requests with different options
-/// cannot share a batch, so the caller travels in the Invoke, and separates the idempotency keys.
-/// A key gets the scope that it has over HTTP without a login, so a retry may take either way.
+/// cannot share a batch, so the caller travels in the Invoke.
 /// Throws `rejected` if the end user is invalid.
 principal take_caller(submit_options& options) {
   if (options.on_behalf_of)
     if (const auto problem = validate_principal(*options.on_behalf_of); !problem.empty())
       throw rejected{problem};
-  auto caller = std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
-  if (auto& key = options.idempotency_key; key != 0)
-    key = idempotency_key_of({}, caller.name, std::to_string(key));
-  return caller;
+  return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
+}
+
+/// Gives the idempotency key of a public request the scope that it has over HTTP without a login,
+/// so that a retry may take either way. The key of a private message gets another scope, because a
+/// client could otherwise block the message by using its key first.
+void scope_idempotency_key(execute_request& call, const principal& caller, bool is_public) {
+  auto& key = call.options.idempotency_key;
+  if (key == 0) return;
+  // No user has this name.
+  key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
+  if (is_public) call.flow.user = request_flow::user_of("");
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.
@@ -169,8 +176,9 @@ void actor_transport::route(detail::call_request request,
   const auto caller = take_caller(request.options);
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
-    return gateways_->submit(request.to.key,
-                             {type, request.body, std::move(callback), request.options, type});
+    execute_request call{type, request.body, std::move(callback), request.options, type};
+    scope_idempotency_key(call, caller, /*is_public=*/true);
+    return gateways_->submit(request.to.key, std::move(call));
   }
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.info->is_singleton)
@@ -188,6 +196,7 @@ void actor_transport::route(detail::call_request request,
   if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
   execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
                        std::move(callback), request.options, entity_call_type(to.info->name, type)};
+  scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
   if (request.resume) detail::check_request_id(*request.resume);
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));

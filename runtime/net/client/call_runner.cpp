@@ -66,8 +66,11 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
         if (ended.is_retryable) pool.report_failure(at_.node);
         // Poison requests: a request that may have crashed two nodes is not sent to a third node.
         if (!ended.is_retryable || (is_in_doubt_ && resend_ == resend_rule::never) ||
-            lost_connections_ >= 2)
-          return abandon(last.reason, last.text);
+            lost_connections_ >= 2) {
+          auto result = abandon(last.reason, last.text);
+          if (result.kind == outcome_kind::rejected) result.code = std::move(last.code);
+          return result;
+        }
         last_error_ = std::move(last.text);
         return pool.timer().afterDelay(pool.backoff(failures_++)).then([this, &pool, &access] {
           return attempt_until_final(pool, access);

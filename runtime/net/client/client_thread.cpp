@@ -116,6 +116,11 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
   waiting_.push_back(std::unique_ptr<pending_call>{new pending_call{
       {std::move(*call), request.reply}, bytes, deadline, state, std::move(completed)}});
   waiting_bytes_ += bytes;
+  if (request.options.timeout.count() == 0) return state;
+  waiting_.back()->number = ++last_number_;
+  const auto added =
+      deadlines_.emplace(std::pair{deadline, last_number_}, std::prev(waiting_.end())).first;
+  if (added == deadlines_.begin()) wake();
   return state;
 }
 
@@ -181,7 +186,9 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
     }));
   }
   start_waiting_calls(pool, tasks);
-  return wakeups.read(&wakeup_count_, sizeof wakeup_count_).then([this, &wakeups, &pool, &tasks] {
+  auto expired = expire_waiting_calls(pool.timer());
+  auto woken = wakeups.read(&wakeup_count_, sizeof wakeup_count_).exclusiveJoin(kj::mv(expired));
+  return woken.then([this, &wakeups, &pool, &tasks] {
     // Polling first reveals the idle connections that a node has closed.
     return pool.after_poll().then(
         [this, &wakeups, &pool, &tasks] { return serve(wakeups, pool, tasks); });
@@ -194,6 +201,7 @@ void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
     if (waiting_.empty() || is_stopping_) return;
     const auto call = waiting_.begin();
     waiting_bytes_ -= (*call)->bytes;
+    deadlines_.erase({(*call)->deadline, (*call)->number});
     running_.splice(running_.end(), waiting_, call);
     lock.unlock();
     const auto on_accepted = [this, call] {
@@ -210,6 +218,24 @@ void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
                     complete(*finished, std::move(result));
                     start_waiting_calls(pool, tasks);
                   }));
+  }
+}
+
+kj::Promise<void> client_thread::expire_waiting_calls(kj::Timer& timer) {
+  const auto now = kj::systemPreciseMonotonicClock().now();
+  for (;;) {
+    std::unique_lock lock{mutex_};
+    if (deadlines_.empty()) return kj::NEVER_DONE;
+    const auto call = deadlines_.begin()->second;
+    if ((*call)->deadline > now) return timer.atTime((*call)->deadline);
+    const auto expired = std::move(*call);
+    deadlines_.erase(deadlines_.begin());
+    waiting_.erase(call);
+    waiting_bytes_ -= expired->bytes;
+    lock.unlock();
+    complete(*expired, expired->runner.abandon(message::Reason::OVERLOADED,
+                                               "the call spent its timeout in the client's queue; "
+                                               "wait for earlier calls before making more calls"));
   }
 }
 

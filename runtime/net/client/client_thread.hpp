@@ -12,6 +12,7 @@
 
 #include <future>
 #include <list>
+#include <map>
 #include <mutex>
 #include <thread>
 
@@ -40,6 +41,7 @@ class client_thread final : public detail::call_transport,
     std::shared_ptr<detail::call_state> state;
     std::promise<void> completed;
     bool is_accepted = false;
+    std::uint64_t number = 0;  ///< Tells equal deadlines apart. 0 without a timeout of its own.
   };
   using call_list = std::list<std::unique_ptr<pending_call>>;
 
@@ -47,6 +49,8 @@ class client_thread final : public detail::call_transport,
   void run_event_loop();
   kj::Promise<void> serve(kj::AsyncInputStream& wakeups, node_pool& pool, kj::TaskSet& tasks);
   void start_waiting_calls(node_pool& pool, kj::TaskSet& tasks);
+  /// Rejects the waiting calls whose own timeout has passed. Resolves when the next one does.
+  kj::Promise<void> expire_waiting_calls(kj::Timer& timer);
   void complete(pending_call& call, call_outcome result) const;
   void wake() const;
 
@@ -62,6 +66,9 @@ class client_thread final : public detail::call_transport,
   std::mutex mutex_;  ///< Guards the members below. Never held during a callback.
   call_list waiting_;
   std::size_t waiting_bytes_ = 0;
+  /// The waiting calls with a timeout of their own, which may end before the calls ahead of them.
+  std::map<std::pair<kj::TimePoint, std::uint64_t>, call_list::iterator> deadlines_;
+  std::uint64_t last_number_ = 0;
   std::vector<std::shared_ptr<detail::watch_state>> new_watches_;
   /// The watches that count towards the limit, including `new_watches_`.
   std::vector<std::shared_ptr<detail::watch_state>> watches_;

@@ -401,6 +401,9 @@ void admin_api::reject_call(const routed_request& call, int status,
 }
 
 void admin_api::call_service(routed_request& call) const {
+  // These handlers see no caller, so they could not keep a visitor away from other users' records.
+  if (call.access.is_program())
+    return reject_call(call, 403, "this server offers only the requests of entities");
   const auto& name = call.names[1];
   const auto* owner = find_service(call.names[0]);
   if (owner == nullptr) return reject_call(call, 404, "there is no service " + call.names[0]);

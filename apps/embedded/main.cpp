@@ -95,6 +95,7 @@ int serve(const std::string& config_file, const std::string& name, int port,
              kill(getpid(), SIGTERM);
            }}};
   httplib::Server web;
+  web.set_payload_max_length(1 << 20);
   web.Post("/webhook", [&](const auto& request, auto& response) {
     response.status = is_signed(request, secret) ? on_webhook(node, request.body) : 401;
   });

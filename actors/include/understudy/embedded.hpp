@@ -149,7 +149,7 @@ class embedded_node final : public caller {
   status wait_until_ready(std::chrono::milliseconds timeout);
   /// Handles an HTTP request of the program's own web server as the node's `admin` address would,
   /// which the node need not have. Does not block. Serves only the public requests, reads and
-  /// watches below /api/v1/services/, and /api/v1/openapi.json.
+  /// watches of entities, and /api/v1/openapi.json.
   /// @param request the request, with all headers of the client.
   /// @param end_user the user whom the program has authenticated, and whom an entity's handler sees
   ///   as `caller()`. The node checks no login of its own.

@@ -79,6 +79,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     if (node_thread_.joinable())
       phase_ == phase::stuck ? node_thread_.detach() : node_thread_.join();
     lock.unlock();
+    // Only a stuck node still has its server, whose callbacks must be queued before the last one.
+    if (const std::lock_guard serving{http_mutex_}; http_) http_->drain();
     calls->close("the node has stopped");
     calls->end_callbacks();
     if (calls->is_in_callback()) return;

@@ -68,12 +68,14 @@ void local_exchange::connect(std::function<void()> wake_server, http_headers hea
   added_headers_ = std::move(headers);
 }
 
-void local_exchange::respond(http_response response, bool is_stream) {
+void local_exchange::respond(http_response response, bool is_stream,
+                             std::shared_ptr<const void> ticket) {
   if (is_watch_ && response.status == 503) response = stale_stream_response(response.body);
   response.headers.insert(added_headers_.begin(), added_headers_.end());
   if (is_head_) response.body.clear();
   std::unique_lock lock{mutex_};
   response_ = std::move(response);
+  if (!is_cancelled_) ticket_ = std::move(ticket);
   is_stream_ = is_stream && !is_head_;
   is_cancelled_ |= is_stream && is_head_;
   has_ended_ = !is_stream_;
@@ -116,6 +118,7 @@ void local_exchange::notify(std::unique_lock<std::mutex>& lock) {
 std::pair<const http_response&, bool> local_exchange::wait() {
   std::unique_lock lock{mutex_};
   changed_.wait(lock, [this] { return response_.has_value(); });
+  ticket_.reset();
   return {*response_, is_stream_};
 }
 
@@ -144,6 +147,7 @@ void local_exchange::cancel() {
   std::unique_lock lock{mutex_};
   const bool was_running = !std::exchange(is_cancelled_, true) && !has_ended_;
   std::string{}.swap(chunks_);
+  ticket_.reset();
   notify(lock);
   if (was_running) wake_server_();
 }

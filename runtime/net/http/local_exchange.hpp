@@ -10,6 +10,7 @@
 
 #include <condition_variable>
 #include <functional>
+#include <memory>
 #include <mutex>
 
 namespace understudy {
@@ -40,8 +41,10 @@ class local_exchange {
   /// Sets the function that tells the server of a cancellation, and of room for more chunks. Adds
   /// `headers` to any response. Call before the program gets the exchange.
   void connect(std::function<void()> wake_server, http_headers headers);
-  /// Sets the response, which is complete unless `is_stream` is true. Call exactly once.
-  void respond(http_response response, bool is_stream = false);
+  /// Sets the response, which is complete unless `is_stream` is true. Call exactly once. The
+  /// exchange keeps `ticket` until the program takes the response, or cancels.
+  void respond(http_response response, bool is_stream = false,
+               std::shared_ptr<const void> ticket = {});
   /// Appends `chunks` to the stream. With `is_last`, the stream ends after them.
   void write(std::string chunks, bool is_last);
   /// Returns the size of the chunks that the program has not read.
@@ -72,6 +75,7 @@ class local_exchange {
   mutable std::mutex mutex_;  ///< Guards the members below.
   std::condition_variable changed_;
   std::optional<http_response> response_;  ///< Never changes once it is set.
+  std::shared_ptr<const void> ticket_;
   bool is_stream_ = false;
   std::string chunks_;
   bool has_ended_ = false;

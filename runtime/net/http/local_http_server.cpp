@@ -2,6 +2,7 @@
 
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/net/connection_limits.hpp"
+#include "runtime/net/http/entity_path.hpp"
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/origin_check.hpp"
 #include "runtime/net/log_limiter.hpp"
@@ -20,16 +21,87 @@ namespace {
 /// The memory of one request with a small body. The head of a request may have this size.
 constexpr std::size_t local_request_bytes = 16u << 10;
 
-/// Returns the bytes that a body adds to memory_use::http_bodies. A small body always has room.
-std::size_t counted_body_bytes(const http_request& request) {
-  return request.body.size() > local_request_bytes ? request.body.size() : 0;
+http_response overloaded_local_response(const std::string& text) {
+  return http_failure(503, "rejected", "overloaded", text);
 }
 
-http_response local_limit_response(const std::string& what) {
-  return http_failure(
-      503, "rejected", "overloaded",
-      "this node has reached its limit of " + what + "; retry later, or raise memory_max");
+/// Returns the limit of one of the three kinds of buffers: bodies, responses and events. The kinds
+/// share one memory_use, and none may take all of it.
+std::size_t local_buffer_limit(const memory_claim& buffer) {
+  return std::max(std::min(buffer.limit(), buffer.bound() / 3), buffer.account().guaranteed());
 }
+
+/// Counts the requests of a local_http_server, with their bodies and responses. Thread-safe.
+class local_request_account : public std::enable_shared_from_this<local_request_account> {
+ public:
+  /// The share of one request, until the last copy is destroyed.
+  using ticket = std::shared_ptr<const void>;
+
+  explicit local_request_account(const node_context* node)
+      : requests_(node, memory_use::connections),
+        bodies_(node, memory_use::frontend_buffers),
+        responses_(node, memory_use::frontend_buffers) {}
+
+  /// Counts a request of `user` that waits for its response. A small body always has room, and so
+  /// has one body of any size.
+  result<ticket> admit(const std::string& user, std::size_t body_bytes) {
+    const std::lock_guard lock{mutex_};
+    if (body_bytes <= local_request_bytes) body_bytes = 0;
+    if (body_bytes > 0 && bodies_.bytes() > 0 &&
+        bodies_.bytes() + body_bytes > local_buffer_limit(bodies_))
+      return at_limit(bodies_, "request bodies");
+    if (responses_.bytes() > local_buffer_limit(responses_))
+      return at_limit(responses_, "responses that the program has not taken");
+    return take_slot(waiting_, user, body_bytes);
+  }
+  /// Counts a stream or a long poll of `user`.
+  result<ticket> admit_long_lived(const std::string& user) {
+    const std::lock_guard lock{mutex_};
+    return take_slot(long_lived_, user, 0);
+  }
+  /// Counts a response, and keeps the ticket of its `request`. One response of any size fits,
+  /// because the handler has already allocated the memory.
+  ticket hold_response(ticket request, std::size_t bytes) {
+    const std::lock_guard lock{mutex_};
+    bytes = std::min(bytes, local_buffer_limit(responses_) / 4 * 3);
+    responses_.add(bytes);
+    return {this, [self = shared_from_this(), request, bytes](const void*) {
+              const std::lock_guard releasing{self->mutex_};
+              self->responses_.remove(bytes);
+            }};
+  }
+
+ private:
+  static failure at_limit(const memory_claim& buffer, const std::string& content) {
+    return {errc::overloaded, "this node has reached its limit of " +
+                                  mebibytes_text(local_buffer_limit(buffer)) + " for " + content +
+                                  "; retry later, or raise memory_max"};
+  }
+
+  result<ticket> take_slot(user_shares& slots, const std::string& user, std::size_t body_bytes) {
+    // No slot is reserved, because operators use the node's port.
+    auto slot = slots.acquire(user, user_role::operate,
+                              user_connections_max(requests_.account(), local_request_bytes));
+    if (!slot) return slot.error();
+    requests_.add(local_request_bytes);
+    bodies_.add(body_bytes);
+    return ticket{this, [self = shared_from_this(), taken = std::move(*slot),
+                         body_bytes](const void*) mutable {
+                    const std::lock_guard releasing{self->mutex_};
+                    taken.reset();
+                    self->requests_.remove(local_request_bytes);
+                    self->bodies_.remove(body_bytes);
+                  }};
+  }
+
+  std::mutex mutex_;
+  memory_claim requests_;
+  memory_claim bodies_;
+  memory_claim responses_;
+  const std::size_t capacity_ = requests_.bound() / local_request_bytes / 2;
+  user_shares waiting_{capacity_, "pending requests"};
+  user_shares long_lived_{capacity_, "watches and waits for late replies"};
+};
 
 }  // namespace
 
@@ -45,8 +117,7 @@ class local_http_server::loop {
     thread_ = start_thread_without_signals([this] { run(); });
   }
   ~loop() {
-    stop();
-    thread_.join();
+    drain();
     worker_.join();
   }
 
@@ -62,15 +133,24 @@ class local_http_server::loop {
     if (const auto reason = check_origin(request.headers, /*uses_tls=*/false);
         !reason.empty() && cors.empty())
       return client->respond(http_error(403, reason));
+    const auto named = request.headers.find(caller_header);
+    entry added{client, named == request.headers.end() ? "" : named->second};
+    auto ticket = account_->admit(added.user, request.body.size());
+    if (!ticket) return client->respond(overloaded_local_response(ticket.error().text));
+    *added.ticket = std::move(*ticket);
     std::unique_lock lock{mutex_};
-    if (auto refusal = admit(counted_body_bytes(request))) {
-      lock.unlock();
-      return client->respond(std::move(*refusal));
-    }
-    mailbox_->post(
-        [this, id, client, admitted = std::make_shared<http_request>(std::move(request))] {
-          start(id, std::move(*admitted), client);
-        });
+    if (!is_stopping_)
+      return mailbox_->post(
+          [this, id, added, admitted = std::make_shared<http_request>(std::move(request))] {
+            start(id, added, std::move(*admitted));
+          });
+    lock.unlock();
+    client->respond(not_serving_response());
+  }
+
+  void drain() {
+    stop();
+    std::call_once(is_joined_, [this] { thread_.join(); });
   }
 
   void stop() {
@@ -87,58 +167,41 @@ class local_http_server::loop {
   using phase = http_exchange::phase;
   struct entry {
     std::shared_ptr<local_exchange> client;
-    std::size_t body_bytes = 0;
+    std::string user;
+    /// The ticket of a waiting request, which the handler's http_reply shares. After a
+    /// cancellation, the body may still wait for the worker, and must still count.
+    std::shared_ptr<local_request_account::ticket> ticket =
+        std::make_shared<local_request_account::ticket>();
+    /// Replaces `ticket` for a stream or a long poll.
+    local_request_account::ticket long_lived_ticket = {};
     std::shared_ptr<http_exchange> exchange = std::make_shared<http_exchange>();
     std::optional<time_point> fallback_at = {};
-    bool is_long_lived = false;  ///< True for a stream or a long poll.
-    bool is_streaming = false;   ///< True once the client has the head of a stream.
+    bool is_streaming = false;  ///< True once the client has the head of a stream.
     std::size_t output_bytes = 0;
   };
 
   time_point now() const { return node_->ports.clock->now(); }
 
-  // -- The limits. The first two functions need `mutex_`.
+  // -- The limits
 
-  /// Returns the limit on waiting requests, which is also the limit on long-lived requests.
-  std::size_t count_max() const {
-    return std::min(request_memory_.bound() / local_request_bytes,
-                    user_connections_max(request_memory_.account(), local_request_bytes)) /
-           2;
-  }
-
-  /// Counts a new request, or returns the refusal. One body of any size always fits.
-  std::optional<http_response> admit(std::size_t body_bytes) {
-    if (is_stopping_) return not_serving_response();
-    if (const auto limit = count_max(); waiting_count_ >= limit)
-      return local_limit_response(std::to_string(limit) + " pending requests");
-    if (body_bytes > 0 && body_memory_.bytes() > 0 &&
-        body_memory_.bytes() + body_bytes > body_memory_.limit())
-      return local_limit_response(mebibytes_text(body_memory_.limit()) + " for request bodies");
-    ++waiting_count_;
-    request_memory_.add(local_request_bytes);
-    body_memory_.add(body_bytes);
-    return std::nullopt;
-  }
-
-  /// Counts `request` as a stream or a long poll from now on. Returns false if there is no room.
-  bool make_long_lived(entry& request) {
-    const std::lock_guard lock{mutex_};
-    if (request.is_long_lived) return true;
-    if (long_lived_count_ >= count_max()) return false;
-    --waiting_count_;
-    ++long_lived_count_;
-    body_memory_.remove(std::exchange(request.body_bytes, 0));
-    return request.is_long_lived = true;
+  /// Counts `request` as a stream or a long poll from now on. Fails if there is no room.
+  status make_long_lived(entry& request) {
+    if (request.long_lived_ticket) return done{};
+    auto ticket = account_->admit_long_lived(request.user);
+    if (!ticket) return ticket.error();
+    request.long_lived_ticket = std::move(*ticket);
+    request.ticket->reset();
+    return done{};
   }
 
   void evict_largest_streams() {
-    const auto limit = output_memory_.limit();
+    const auto limit = local_buffer_limit(output_memory_);
     std::vector<std::uint64_t> ids;
     std::vector<memory_holder> holders;
     for (const auto& [id, each] : entries_) {
       if (each.output_bytes == 0) continue;
       ids.push_back(id);
-      holders.push_back({{}, each.output_bytes});
+      holders.push_back({each.user, each.output_bytes});
     }
     for (const auto position : select_largest_holders(holders, limit)) {
       entries_.at(ids[position]).client->cancel();
@@ -160,7 +223,7 @@ class local_http_server::loop {
         for (const auto id : std::exchange(changed_, {})) update(id);
       while (!fallbacks_.empty() && fallbacks_.begin()->first <= now())
         finish(fallbacks_.begin()->second);
-      if (output_memory_.is_exceeded() && output_memory_.bytes() > 0) evict_largest_streams();
+      if (output_memory_.bytes() > local_buffer_limit(output_memory_)) evict_largest_streams();
       if (ends_at_ && (entries_.empty() || now() >= *ends_at_)) break;
       if (changed_.empty()) sleep();
     }
@@ -181,13 +244,14 @@ class local_http_server::loop {
     (void)::eventfd_read(wakeup.fd, &ignored);
   }
 
-  void start(std::uint64_t id, http_request request, std::shared_ptr<local_exchange> client) {
-    const auto& added =
-        entries_.emplace(id, entry{std::move(client), counted_body_bytes(request)}).first->second;
+  void start(std::uint64_t id, const entry& added, http_request request) {
+    entries_.emplace(id, added);
     if (added.client->is_cancelled()) return finish(id);
     // The handler's own call causes the change, so the entry must not be erased at once.
     added.exchange->on_change = [this, id] { changed_.push_back(id); };
-    const http_reply reply{mailbox_, added.exchange};
+    const http_reply reply{mailbox_,
+                           {added.exchange.get(),
+                            [exchange = added.exchange, ticket = added.ticket](http_exchange*) {}}};
     reply.run([&] { on_request_(std::move(request), reply); });
   }
 
@@ -210,8 +274,8 @@ class local_http_server::loop {
 
   void update_stream(std::uint64_t id, entry& request) {
     auto& exchange = *request.exchange;
-    if (!make_long_lived(request))
-      return finish(id, local_limit_response("watches and long polls"));
+    if (const auto counted = make_long_lived(request); !counted)
+      return finish(id, overloaded_local_response(counted.error().text));
     if (!std::exchange(request.is_streaming, true)) {
       set_fallback(id, request, std::nullopt);
       request.client->respond(exchange.response,
@@ -227,8 +291,8 @@ class local_http_server::loop {
       exchange.on_stream_state(http_stream_state::open);
     if (!chunks.empty()) request.client->write(std::move(chunks), /*is_last=*/false);
     // One event of any size fits, because the handler has already allocated the memory.
-    const auto bytes =
-        std::min(held_back + request.client->unread_bytes(), output_memory_.limit() / 4 * 3);
+    const auto bytes = std::min(held_back + request.client->unread_bytes(),
+                                local_buffer_limit(output_memory_) / 4 * 3);
     output_memory_.set(output_memory_.bytes() - std::exchange(request.output_bytes, bytes) + bytes);
   }
 
@@ -244,12 +308,6 @@ class local_http_server::loop {
     auto request = std::move(entries_.extract(id).mapped());
     set_fallback(id, request, std::nullopt);
     output_memory_.remove(request.output_bytes);
-    std::unique_lock counting{mutex_};
-    --(request.is_long_lived ? long_lived_count_ : waiting_count_);
-    request_memory_.remove(local_request_bytes);
-    body_memory_.remove(request.body_bytes);
-    counting.unlock();
-
     auto& exchange = *request.exchange;
     std::unique_lock lock{exchange.mutex};
     const bool is_stream = exchange.state != phase::waiting && exchange.state != phase::responded;
@@ -260,7 +318,10 @@ class local_http_server::loop {
     lock.unlock();
     exchange.close();
     if (refusal) return request.client->respond(std::move(*refusal));
-    if (!request.is_streaming) request.client->respond(std::move(response), is_stream);
+    if (!request.is_streaming) {
+      auto held = account_->hold_response(*request.ticket, response.body.size());
+      request.client->respond(std::move(response), is_stream, std::move(held));
+    }
     if (is_stream) request.client->write(std::move(chunks), /*is_last=*/true);
   }
 
@@ -269,19 +330,18 @@ class local_http_server::loop {
   const std::shared_ptr<http_mailbox> mailbox_ = std::make_shared<http_mailbox>();
   std::atomic<std::uint64_t> last_id_{0};
 
-  std::mutex mutex_;  ///< Guards the next five members.
+  const std::shared_ptr<local_request_account> account_ =
+      std::make_shared<local_request_account>(node_.get());
+  std::mutex mutex_;  ///< Guards `is_stopping_`.
   bool is_stopping_ = false;
-  std::size_t waiting_count_ = 0;
-  std::size_t long_lived_count_ = 0;
-  memory_claim request_memory_{node_.get(), memory_use::connections};
-  memory_claim body_memory_{node_.get(), memory_use::http_bodies};
+  std::once_flag is_joined_;
 
   // Only the loop's thread accesses these members.
   std::map<std::uint64_t, entry> entries_;
   std::vector<std::uint64_t> changed_;  ///< The entries that need update().
   std::set<std::pair<time_point, std::uint64_t>> fallbacks_;
   std::optional<time_point> ends_at_;
-  memory_claim output_memory_{node_.get(), memory_use::http_responses};
+  memory_claim output_memory_{node_.get(), memory_use::frontend_buffers};
   log_limiter logged_;
 
   std::thread worker_;
@@ -295,6 +355,10 @@ local_http_server::~local_http_server() = default;
 
 void local_http_server::submit(http_request request, std::shared_ptr<local_exchange> client) {
   loop_->submit(std::move(request), std::move(client));
+}
+
+void local_http_server::drain() {
+  loop_->drain();
 }
 
 void local_http_server::stop() {

@@ -6,9 +6,12 @@
 /// The limits follow the node's memory account:
 /// - The requests that wait for a response may use half of the bound of memory_use::connections.
 ///   Streams and long polls share the other half, so that they cannot lock out the other requests.
-/// - Bodies count as memory_use::http_bodies, until the response.
-/// - The chunks that the program has not read count as memory_use::http_responses. Beyond that
-///   limit, the server ends the streams that hold the most.
+///   Each end user has a share of both halves (user_shares).
+/// - A request counts until the handler has dropped it, and the program has taken the response.
+/// - Bodies, untaken responses and unread events count as memory_use::frontend_buffers, so that
+/// they
+///   take nothing from the node's port. Beyond the limit on events, the server ends the streams
+///   that hold the most.
 ///
 /// A request beyond a limit gets status 503. The program has authenticated its client, so the
 /// server checks no login and no Host header. It does check the Origin header, because the
@@ -25,7 +28,7 @@ class local_http_server {
  public:
   /// Starts the threads, which block all signals.
   local_http_server(http_server::handler on_request, std::shared_ptr<const node_context> node);
-  /// Calls stop(), and waits until every exchange has ended.
+  /// Calls drain().
   ~local_http_server();
 
   /// Passes `request` to the handler, and the response to `client`. Thread-safe. Does not block.
@@ -33,6 +36,8 @@ class local_http_server {
   /// Ends the streams, and refuses further requests. A request that has no response after a second
   /// gets its fallback. Thread-safe. Does not block.
   void stop();
+  /// Calls stop(), and waits until every exchange has ended. Thread-safe.
+  void drain();
 
  private:
   class loop;

@@ -51,11 +51,14 @@ struct till : us::entity<Item> {
     is_till_stalled = true;
     eventually([] { return !is_till_stalled; }, 300s);
   }
-  void on(Reset::Reader) { erase(); }
+  void on(Reset::Reader) { edit().setValue(0); }
 };
 
 us::service till_service() {
-  return flows_service().add<till>("till");
+  auto service = flows_service().add<till>("till");
+  service.on<Tick, Item>([](Tick::Reader) { return std::string{"ticks"}; },
+                         [](us::record<Item>&, Tick::Reader, Item::Builder) {});
+  return service;
 }
 
 /// One node with its directory.
@@ -65,8 +68,8 @@ class served_node {
   explicit served_node(bool has_port, const std::string& cluster_keys = "",
                        const std::string& tables = "") {
     const auto address = [this](std::size_t i) { return "127.0.0.1:" + std::to_string(ports_[i]); };
-    auto text = "[cluster]\nname = 'test'\nprofile = 'lan'\nhttp_origins = ['https://friend']\n" +
-                cluster_keys + "\n[service.flows]\nreplication = 'leader-follower'\n" + tables +
+    auto text = "[cluster]\nname = 'test'\nhttp_origins = ['https://friend']\n" + cluster_keys +
+                "\n[service.flows]\nreplication = 'leader-follower'\n" + tables +
                 "\n[[node]]\nname = 'a'\nmemory_max = '128MiB'\ndata = '" + directory_.path() +
                 "/a'\naddress = '" + address(0) + "'\n";
     if (has_port) text += "admin = '" + address(1) + "'\n";
@@ -322,6 +325,11 @@ TEST(Serve, HasOnlyPublicPathsAndNeedsNeitherAPortNorALogin) {
     for (const auto* method : {"GET", "POST"})
       EXPECT_EQ(node->serve({method, path}).wait().status, 404) << method << ' ' << path;
   EXPECT_EQ(node->serve(get("till")).wait().status, 403);
+  EXPECT_EQ(node->serve(post("Tick")).wait().status, 403);
+  // A visitor cannot use up the key of a private message.
+  node->serve(post("till/k/Item", "{}", {{"Idempotency-Key", "7"}})).wait();
+  EXPECT_TRUE(
+      node->call<Reset>(us::ref<till>{"k"}, [](auto) {}, {.idempotency_key = 7}).wait().done());
   for (const auto* name : {"understudy-caller", "Understudy-Groups"})
     EXPECT_EQ(node->serve(get("till/k/Page", {{name, "root"}})).wait().status, 403);
   EXPECT_EQ(node->serve(get("till/k HTTP/1.1\r\n\r\n/../k")).wait().status, 400);
@@ -356,7 +364,7 @@ TEST(Serve, RunsCallbacksWithoutAHandleAndEndsWhatIsCancelled) {
   EXPECT_THAT(waiting.wait().status, testing::AnyOf(202, 504));
 }
 
-TEST(Serve, LimitsStreamsWithoutLockingOutCalls) {
+TEST(Serve, LimitsStreamsWithoutLockingOutCallsOrOtherUsers) {
   served_node node{false, "", patient};
   std::vector<us::served_exchange> streams;
   do streams.push_back(node->serve(get("till/k", event_stream)));
@@ -364,6 +372,7 @@ TEST(Serve, LimitsStreamsWithoutLockingOutCalls) {
   EXPECT_THAT(summary_of(streams.back().wait()), HasSubstr("200 retry: 1000\n\nevent: stale"));
   EXPECT_EQ(node->serve(post("desk/k/Ask", "{}", {{"Prefer", "wait=300"}})).wait().status, 202);
   EXPECT_EQ(node->serve(post("till/k/Item")).wait().status, 200);
+  EXPECT_TRUE(node->serve(get("till/k", event_stream), us::principal{"ann"}).wait().is_stream);
   streams.clear();
   EXPECT_TRUE(node->serve(get("till/k", event_stream)).wait().is_stream);
 }
@@ -381,7 +390,7 @@ TEST(Serve, HoldsEventsBackForASlowReaderAndEndsTheLargestStreams) {
   EXPECT_LT(events.size(), 1'000'000u);
 
   node->serve(post("till/k/Fill", R"({"count":900000})")).wait();
-  std::vector<us::served_exchange> unread;  // 36 MB, while the limit is 16 MiB.
+  std::vector<us::served_exchange> unread;  // 36 MB, while the limit is about 5 MiB.
   for (int i = 0; i < 40; ++i) unread.push_back(node->serve(get("till/k", event_stream)));
   EXPECT_TRUE(eventually([&] { return node.has_evicted.load(); }));
   std::size_t complete = 0;
@@ -391,7 +400,7 @@ TEST(Serve, HoldsEventsBackForASlowReaderAndEndsTheLargestStreams) {
 }
 
 TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
-  served_node node{false, "", patient};
+  served_node node{true, "", patient};
   const auto stalling = node->serve(post("till/k/Start"));
   ASSERT_TRUE(eventually([] { return is_till_stalled.load(); }));
   std::vector<us::served_exchange> waiting;
@@ -402,9 +411,30 @@ TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
       testing::AllOf(HasSubstr("503"), HasSubstr("request bodies")));
   for (int i = 0; i < 600; ++i) waiting.push_back(node->serve(post("till/k/Item")));
   EXPECT_THAT(summary_of(waiting.back().wait()), HasSubstr("pending requests"));
+  for (const auto& each : waiting) each.cancel();
+  waiting.front().wait();  // The node still holds the cancelled requests.
+  EXPECT_EQ(node->serve(post("till/k/Item", "{" + std::string(1'040'000, ' ') + "}")).wait().status,
+            503);
+
+  auto outside =
+      us::client::from_addresses({"127.0.0.1:" + std::to_string(node.port())}, {.timeout = 300s});
+  for (int i = 0; i < 1000; ++i) outside.call<Item>(us::ref<till>{"k"});
+  EXPECT_THAT(outside.read(us::ref<till>{"k"}, {.timeout = 20ms}).wait().error_message(),
+              HasSubstr("in the client's queue"));
   stalling.cancel();
   EXPECT_EQ(stalling.wait().status, 504);
   is_till_stalled = false;
+}
+
+TEST(Serve, CountsAResponseUntilTheProgramTakesIt) {
+  served_node node{false, "", patient};
+  node->serve(post("till/k/Fill", R"({"count":900000})")).wait();
+  std::vector<us::served_exchange> untaken;
+  for (int i = 0; i < 8; ++i) untaken.push_back(node->serve(get("till/k")));
+  const auto probe = [&] { return node->serve(get("till/k/Page")).wait(); };
+  EXPECT_TRUE(eventually([&] { return probe().body.find("has not taken") != std::string::npos; }));
+  for (const auto& each : untaken) each.wait();
+  EXPECT_EQ(probe().status, 200);
 }
 
 TEST(Serve, AnswersEveryRequestWhileTheNodeStops) {

@@ -1,10 +1,12 @@
 #include "actors/multi_writer/snapshots/snapshot_provider.hpp"
 
 #include "actors/multi_writer/moves/move_rules.hpp"
+#include "actors/multi_writer/reporting.hpp"
 #include "messages/text.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy::multi_writer {
 
@@ -36,9 +38,11 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
                                     " a snapshot of " + group_.name() +
                                     ": the missing entries were already compacted");
   const snapshot_id id{{}, {}, self_.node().ports.random->next()};
-  current.stored_vector = {};
+  current.lag_min.reset();
+  current.written_bytes = 0;
+  record_progress(current);
   current.stream = std::make_shared<snapshot_stream>(store_, group_.limits, id, *applied);
-  compactor_.pin(current.stream->first_needed());
+  pin_log();
   const snapshot_upload::settings options{
       .receiver = from,
       .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
@@ -56,38 +60,56 @@ void snapshot_provider::handle_reply(message::SnapshotReply::Reader reply, node_
   found->second.last_contact = self_.now();
   found->second.upload->handle_reply(reply);
   if (reply.getFinished()) found->second.catch_up_vector = store_.records().applied();
+  if (std::exchange(found->second.written_bytes, reply.getOffset()) < reply.getOffset())
+    record_progress(found->second);
+}
+
+void snapshot_provider::record_progress(transfer& current) const {
+  current.advanced_at = self_.now();
+  current.log_bytes_then = store_.log().appended_bytes();
 }
 
 /// An installed snapshot pins the log until the receiver also has the entries that clients wrote
 /// during the transfer. Otherwise a receiver behind a narrow link needs one snapshot after another.
 ///
-/// The pin ends if the receiver stores none of these entries for the stall timeout, because the log
-/// would otherwise fill the sender's disk.
+/// A receiver that does not advance must not fill the sender's disk. The pin therefore ends once
+/// the receiver's lag has not shrunk for the stall timeout. A transfer may pause for longer, for
+/// the budget or the merge, and ends only if the log has meanwhile outgrown a new snapshot too.
 bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_table& peers) const {
   if (is_paused_for(receiver)) return false;
-  if (current.upload->is_active()) return self_.now() - current.last_contact <= receiver_timeout;
+  const bool is_stuck = self_.now() - current.advanced_at > self_.node().timing.stall_timeout &&
+                        !mutant(bug::catch_up_pin_unbounded);
+  if (current.upload->is_active())
+    return self_.now() - current.last_contact <= receiver_timeout &&
+           !(is_stuck && store_.log().appended_bytes() - current.log_bytes_then >
+                             store_.records().usage().bytes + group_.limits.snapshot_bytes);
   const auto& all = peers.all();
   const auto remote = std::ranges::find(all, receiver, &peer_state::id);
   if (current.upload->current_state() != snapshot_upload::state::installed || remote == all.end() ||
       !peers.is_reachable(*remote) || remote->disk_full ||
       remote->durable_vector.covers(current.catch_up_vector))
     return false;
-  auto stored = current.catch_up_vector;
-  stored.intersect(remote->durable_vector);
-  if (!current.stored_vector.covers(stored) || mutant(bug::catch_up_pin_unbounded)) {
-    current.stored_vector.merge(stored);
-    current.last_contact = self_.now();
-  }
-  return self_.now() - current.last_contact <= self_.node().timing.stall_timeout;
+  auto shared = store_.records().applied();
+  shared.intersect(remote->durable_vector);
+  const auto lag = entry_count(store_.records().applied()) - entry_count(shared);
+  if (current.lag_min && lag >= *current.lag_min) return !is_stuck;
+  current.lag_min = lag;
+  record_progress(current);
+  return true;
+}
+
+void snapshot_provider::pin_log() {
+  std::optional<log_index> first;
+  for (const auto& [receiver, each] : transfers_)
+    first = std::min(first.value_or(each.stream->first_needed()), each.stream->first_needed());
+  compactor_.pin(first.value_or(log_index{}));
 }
 
 void snapshot_provider::tick(const peer_table& peers) {
   for (auto each = transfers_.begin(); each != transfers_.end();)
     each = renew(each->first, each->second, peers) ? std::next(each) : transfers_.erase(each);
-  for (auto& [receiver, each] : transfers_) {
-    compactor_.pin(each.stream->first_needed());
-    each.upload->tick();
-  }
+  pin_log();
+  for (auto& [receiver, each] : transfers_) each.upload->tick();
 }
 
 }  // namespace understudy::multi_writer

@@ -13,6 +13,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 
 namespace understudy::multi_writer {
 
@@ -34,9 +35,15 @@ class snapshot_provider {
     std::shared_ptr<snapshot_upload> upload;
     time_point last_contact;
     crdt::version_vector catch_up_vector;  ///< The local entries when the snapshot was installed.
-    crdt::version_vector stored_vector;    ///< Those of them that the receiver has stored.
+    std::uint64_t written_bytes = 0;  ///< The bytes of the snapshot that the receiver has written.
+    /// The fewest entries that the receiver has lacked since it has installed the snapshot.
+    std::optional<std::uint64_t> lag_min;
+    time_point advanced_at;            ///< When one of these two has last improved.
+    std::uint64_t log_bytes_then = 0;  ///< The log's appended_bytes() at that time.
   };
 
+  void record_progress(transfer& current) const;
+  void pin_log();
   bool is_paused_for(node_id receiver) const;
   /// Records the progress of `receiver`, and returns false if the transfer has ended.
   bool renew(node_id receiver, transfer& current, const peer_table& peers) const;

@@ -94,14 +94,14 @@ void log_compactor::compact() {
     snapshot_ = {0, {}, {}, snapshot_.bytes};
   }
   if (synced_snapshot_.is_none()) return;
-  if (log.is_full() || clock_->now() >= pinned_until_) pinned_index_ = {};
+  if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
   log.compact_before(
       pinned_index_.is_none() ? synced_snapshot_ : std::min(synced_snapshot_, pinned_index_),
       is_disk_tight() ? log_retention{0, {}} : limits_.retain);
 }
 
 void log_compactor::pin(log_index first) {
-  pinned_index_ = pinned_index_.is_none() ? first : std::min(pinned_index_, first);
+  pinned_index_ = first;
   pinned_until_ = clock_->now() + pin_duration;
 }
 

@@ -27,8 +27,8 @@ class log_compactor {
   void snapshot_if_fits();
   /// Deletes the log before the newest synced snapshot. Call after each sync.
   void compact();
-  /// Keeps the log from `first` on for the next 10 s, unless the disk is full. A peer that fetches
-  /// a snapshot needs the entries that are written during the transfer.
+  /// Keeps the log from `first` on for the next 10 s, unless the disk is nearly full. Replaces the
+  /// previous pin. A peer that fetches a snapshot needs the entries that are written meanwhile.
   void pin(log_index first);
 
  private:

@@ -272,9 +272,7 @@ void replica_core::tick() {
   if (!snapshotting_) write_snapshot();
   if (!is_merging()) open_->lost_writes.tick();
   if (!is_merging()) open_->move.tick(open_->fetcher.received_bytes());
-  const auto writing = write_progress_of(log.changes());
-  stalled_ticks_ =
-      std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
+  track_disk_stall();
   report_disk_and_metrics();
   events_.on_progress();
   track_catch_up();
@@ -287,12 +285,28 @@ void replica_core::tick() {
 
 /// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
 /// saturated disk is not stalled either, as long as the wait resembles its recent syncs.
-bool replica_core::is_disk_stalled() const {
-  if (mutant(bug::stalled_disk_executes)) return false;
+///
+/// The node's clients write through a peer meanwhile. They return only once this replica has caught
+/// up, because they would otherwise read values that are older than their own writes.
+void replica_core::track_disk_stall() {
   const auto& node = self_.node();
+  const auto writing = write_progress_of(open_->data->log().changes());
+  stalled_ticks_ =
+      std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
+  if (!writing && !missed_vector_) return;
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
-  return wait > std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min) &&
-         is_much_slower(wait, node.speeds->of(node.id).sync);
+  const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
+  const auto own = node.speeds->of(node.id);
+  const bool is_stalled =
+      (wait > limit && is_much_slower(wait, own.sync)) || (own.is_impaired && own.sync > limit);
+  if (mutant(bug::stalled_disk_executes) ||
+      (!is_stalled &&
+       (!missed_vector_ || open_->data->records().applied().covers(*missed_vector_))))
+    return missed_vector_.reset();
+  missed_vector_.emplace();
+  const auto& peers = open_->replication.peers();
+  for (const auto& each : peers.all())
+    if (peers.is_reachable(each)) missed_vector_->merge(each.durable_vector);
 }
 
 /// A replica serves before it has caught up, so that a node is available without its peers. Such a

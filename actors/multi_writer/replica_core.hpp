@@ -22,6 +22,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -55,9 +56,9 @@ class replica_core {
   bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
-  /// Returns true if the disk has finished none of the log's writes for half the request timeout.
-  /// Another replica should then execute the node's requests.
-  bool is_disk_stalled() const;
+  /// Returns true if the log's writes wait for the disk for more than half the request timeout, and
+  /// afterwards until the replica has caught up. Another replica should then execute the requests.
+  bool is_disk_stalled() const { return missed_vector_.has_value(); }
   /// Describes the state for the operator, apart from the field `leader`.
   void fill_status(message::ServiceStatus::Builder status) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.
@@ -124,6 +125,7 @@ class replica_core {
   void bootstrap();
   void initialize();
   void tick();
+  void track_disk_stall();
   void track_catch_up();
   std::string catch_up_reason() const;
   void report_disk_and_metrics();
@@ -148,8 +150,10 @@ class replica_core {
   time_point metrics_updated_at_{};
   progress_mark write_mark_;        ///< The write_progress_of() the log at the last heartbeat.
   std::int64_t stalled_ticks_ = 0;  ///< The heartbeats for which that mark has not changed.
-  std::uint64_t tick_count_ = 0;    ///< Identifies the current heartbeat timer.
-  bool quiescent_ = false;          ///< True if that timer uses the quiescent interval.
+  /// While is_disk_stalled(), the entries that the peers had stored at the last heartbeat.
+  std::optional<crdt::version_vector> missed_vector_;
+  std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.
+  bool quiescent_ = false;        ///< True if that timer uses the quiescent interval.
   bool flush_scheduled_ = false;
   bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
   bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.

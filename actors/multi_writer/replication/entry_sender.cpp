@@ -93,7 +93,6 @@ void entry_sender::send_missing(stream& flow) {
         budget && (budget->available_at() > self_.now() || self_.node().view()->are_moves_paused))
       return;
     if (mutant(bug::replica_stops_sending)) return;
-    ++flow.attempts;
     if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
         !cached.empty()) {
       if (!send_frame(flow, cached)) return;
@@ -105,6 +104,7 @@ void entry_sender::send_missing(stream& flow) {
         [this, &flow, lifetime = std::weak_ptr{lifetime_}](result<std::vector<log_entry>> read) {
           if (lifetime.expired()) return;
           flow.reading = false;
+          if (!read) ++flow.attempts;
           const bool current = read && !read->empty() && read->front().index == flow.next &&
                                flow.next >= store_.log().directory().first();
           if (current && send_frame(flow, *read)) send_missing(flow);
@@ -115,6 +115,7 @@ void entry_sender::send_missing(stream& flow) {
 /// Sends the due batches among `candidates`, which start at `flow.next`. Returns false if the link
 /// does not accept the frame.
 bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candidates) {
+  ++flow.attempts;
   const auto last = send_limit(flow);
   std::vector<const log_entry*> chosen;
   std::size_t bytes = 0;

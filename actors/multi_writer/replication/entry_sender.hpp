@@ -80,8 +80,8 @@ class entry_sender {
     std::size_t inflight_bytes = 0;
     time_point last_progress_at{};  ///< The start of the retransmission timeout.
     unsigned retries = 0;           ///< The retransmissions since the last acknowledgement.
-    std::uint64_t attempts = 0;     ///< Counts the tries to read or send the entries at `next`.
-    bool reading = false;           ///< True while a disk read is in progress.
+    std::uint64_t attempts = 0;  ///< Counts the frames for the link, and the disk's failed reads.
+    bool reading = false;        ///< True while a disk read is in progress.
 
     void rewind_to(log_index from);
   };

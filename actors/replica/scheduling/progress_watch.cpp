@@ -38,8 +38,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
     const auto previous = std::exchange(mark_, sample_());
     if (mark_ && mark_ == previous) {
       if (++repeats_ < samples_per_stall) {
-        disk_awaited_since_ = self_.now();
-        report_stalled_disk(self_.now());
+        probe_log_lane();
         return await_disk(0);
       }
       post(self_.node().registry->find(partition_manager_key()), replica_stalled{replica_, work_});
@@ -52,20 +51,26 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   /// job on each lane suffices.
   void await_disk(std::size_t position) {
     constexpr std::array lanes{lane::bulk, lane::sync, lane::log};
-    if (position == lanes.size()) {
-      disk_awaited_since_.reset();
-      return schedule_check();
-    }
+    if (position == lanes.size()) return schedule_check();
     self_.run_job(
         lanes[position], [] { return done{}; },
         [watch = shared_from_this(), position](done) { watch->await_disk(position + 1); });
   }
 
+  /// Only this lane shows a stalled disk, because a bulk job may also take long on a good disk.
+  void probe_log_lane() {
+    disk_awaited_since_ = self_.now();
+    report_stalled_disk(self_.now(), self_.node().timing.request_timeout / 4);
+    self_.run_job(
+        lane::log, [] { return done{}; },
+        [watch = shared_from_this()](done) { watch->disk_awaited_since_.reset(); });
+  }
+
   /// Names the disk in the status for as long as the wait that began at `since` lasts. The sync
   /// times cannot show this fault, because they count only the syncs that have ended.
-  void report_stalled_disk(time_point since) {
+  void report_stalled_disk(time_point since, duration delay) {
     const duration interval = self_.node().timing.election_timeout_min;
-    self_.after(interval, [watch = shared_from_this(), since, interval] {
+    self_.after(delay, [watch = shared_from_this(), since, interval] {
       if (watch->disk_awaited_since_ != since) return;
       const auto& node = watch->self_.node();
       const auto now = watch->self_.now();
@@ -75,7 +80,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
                                         std::to_string(length.count()) + " ms",
                               .next_step = "check or replace the disk of " + node.name,
                               .expires_at = now + 2 * interval}});
-      watch->report_stalled_disk(since);
+      watch->report_stalled_disk(since, interval);
     });
   }
 

@@ -187,10 +187,15 @@ void sync_meter::add(const disk_activity& total, time_point now) {
   if (syncs == 0 || now - counted_at_ < std::chrono::seconds{1}) return;
   const auto elapsed = total.sync_time - counted_.sync_time;
   const auto bytes = static_cast<double>(total.written_bytes - counted_.written_bytes);
-  if (const auto mean = std::max(elapsed / syncs, measured_time_min); mean <= much_slower_margin)
+  const auto load = bytes / std::chrono::duration<double>{now - counted_at_}.count();
+  if (const auto mean = std::max(elapsed / syncs, measured_time_min); mean <= much_slower_margin) {
     proven_rate_ = std::max(proven_rate_, std::max(bytes / static_cast<double>(syncs), page_bytes) /
                                               std::chrono::duration<double>{mean}.count());
-  const auto rate = proven_rate_ > 0 ? std::min(proven_rate_, rate_max) : rate_max;
+    carried_load_ = std::max(carried_load_, load);
+  }
+  // A disk that has been fast under a similar load has become slow, whatever its bandwidth is.
+  const bool may_be_saturated = proven_rate_ > 0 && load > 2 * carried_load_;
+  const auto rate = may_be_saturated ? std::min(proven_rate_, rate_max) : rate_max;
   const auto own_delay =
       std::chrono::duration_cast<duration>(std::chrono::duration<double>{bytes / rate});
   seconds_ = {seconds_[1], seconds_[2],
@@ -209,7 +214,8 @@ duration disk_load_meter::update(time_range sync, time_point now) {
   if (std::exchange(high_, sync.high) != sync.high) changed_at_ = now;
   const bool is_current =
       now - changed_at_ < 4 * std::max<duration>(high_, std::chrono::seconds{1});
-  return is_current ? sync.high - sync.low : duration{};
+  // A low end above 0 may only mean that the sync times vary.
+  return is_current && sync.low == duration{} ? sync.high : duration{};
 }
 
 }  // namespace understudy

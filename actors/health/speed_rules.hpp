@@ -80,14 +80,15 @@ class sync_meter {
  private:
   disk_activity counted_;
   time_point counted_at_;
-  double proven_rate_ = 0;             ///< In bytes per second, or 0 if every sync has been slow.
+  double proven_rate_ = 0;   ///< In bytes per second, or 0 if every sync has been slow.
+  double carried_load_ = 0;  ///< The most bytes per second that were written without a delay.
   std::array<time_range, 3> seconds_;  ///< The mean sync time of the last seconds with a sync.
 };
 
 /// Tells from the sync times that a node reports whether load keeps its disk busy.
 class disk_load_meter {
  public:
-  /// Takes the latest report, and returns the part of a sync that load explains. Returns 0 once the
+  /// Takes the latest report, and returns the sync time if load explains it. Returns 0 once the
   /// reports have stopped changing, because a disk that hangs keeps its last times.
   duration update(time_range sync, time_point now);
 

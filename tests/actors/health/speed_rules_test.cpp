@@ -152,9 +152,22 @@ TEST(SpeedRules, LoadExplainsTheSyncsOfADiskThatWasNeverFaster) {
   EXPECT_GT(sync_time_of(5ms, 100, 1s).low, 800ms);
 }
 
+TEST(SpeedRules, ALoadThatADiskHasCarriedExplainsNoSlowSync) {
+  sync_meter meter;
+  disk_activity total;
+  for (int i = 1; i <= 6; ++i) {
+    total.syncs += i <= 3 ? 200 : 2;
+    total.written_bytes += 2'000'000;
+    total.sync_time += 1s;
+    meter.add(total, time_point{i * 1s});
+  }
+  EXPECT_GT(meter.time().low, 300ms);
+}
+
 TEST(SpeedRules, ADiskCountsAsBusyOnlyWhileItFinishesLargeSyncs) {
   disk_load_meter meter;
   EXPECT_EQ(meter.update({8s, 8s}, time_point{100s}), 0s);
+  EXPECT_EQ(meter.update({1ms, 1s}, time_point{105s}), 0s) << "the disk is erratic";
   EXPECT_EQ(meter.update({0s, 3s}, time_point{110s}), 3s);
   EXPECT_EQ(meter.update({0s, 3s}, time_point{119s}), 3s);
   EXPECT_EQ(meter.update({0s, 3s}, time_point{130s}), 0s) << "the disk hangs";

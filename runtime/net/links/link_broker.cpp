@@ -222,13 +222,11 @@ void link_broker::decrypt(const link_connection_ptr& connection, std::string_vie
 void link_broker::on_tls_failure(const link_connection_ptr& connection, const std::string& reason) {
   admission_->report_tls_failure(connection->remote_address, dialed_name(*connection), reason);
   connection->rejection = reason;
-  if (connection->dialed != nullptr && connection->peer == nullptr) {
+  if (connection->dialed != nullptr && connection->peer == nullptr)
     connection->dialed->reconnect().maximize_backoff();
-    connection->dialed->forget_address();
-  } else if (!connection->tls || connection->tls->peer_sent_cleartext()) {
+  else if (!connection->tls || connection->tls->peer_sent_cleartext())
     (void)connection->send_handshake_frame(make_rejection(
         *node_, {"only one of the two nodes uses TLS; set tls for all nodes or for none"}));
-  }
   disconnect(connection);
 }
 
@@ -316,7 +314,6 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   update_peers();
   if (connection->closed) return;
   auto* dialed = connection->dialed;
-  if (dialed != nullptr) dialed->forget_address();
   if (dialed == nullptr && received.type() == capnp::typeId<message::JoinRequest>())
     return on_join_request(connection, received);
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
@@ -530,9 +527,13 @@ void link_broker::dial(link_peer& other) {
   const auto connect = [id = other.id(), address = directory_.dial_address(other.id()),
                         options =
                             dial_options{setup_->threads->local(), other.last_known_address()},
+                        is_doubted = other.is_address_doubted(),
                         broker = caf::actor_cast<caf::actor>(this)](int cancel) {
-    post(broker,
-         dial_finished{id, std::make_shared<dial_outcome>(connect_to(address, cancel, options))});
+    // The last known address may belong to another process by now, so a slow lookup goes first.
+    dial_outcome outcome;
+    if (is_doubted) outcome = connect_to(address, cancel, {options.local});
+    if (!outcome.socket && !outcome.refused) outcome = connect_to(address, cancel, options);
+    post(broker, dial_finished{id, std::make_shared<dial_outcome>(std::move(outcome))});
   };
   if (setup_->threads->run(connect)) return;
   other.reconnect().end_connect();
@@ -566,6 +567,7 @@ void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
     setup_->network->set_dial_error(other.id(), outcome.error);
     return dial_after_backoff(other);
   }
+  other.doubt_address();
   // The first bytes are sent before CAF owns the socket, because CAF leaks a socket that is added
   // and closed in one iteration of the event loop.
   const auto connection = make_connection(outcome.socket.get(), &other);

@@ -49,6 +49,7 @@ link_connection_ptr link_peer::attach(link_connection_ptr connection) {
   if (resolved_address remote;
       dialed_by_self_ && ::getpeername(connection_->descriptor, remote.get(), &remote.size) == 0)
     last_known_address_ = remote;
+  is_address_doubted_ = false;
   up_since_ = self_.ports.clock->now();
   busy_ = false;
   dial_errors_ = {};

@@ -53,9 +53,9 @@ class link_peer {
 
   /// Returns the remote address of the last link that this node has dialed, or nullopt.
   const std::optional<resolved_address>& last_known_address() const { return last_known_address_; }
-  /// Call when a dialed process answers. The address counts again only if the handshake succeeds,
-  /// because it may belong to another node by now.
-  void forget_address() { last_known_address_.reset(); }
+  /// Call when a dial succeeds. Only a successful handshake ends the doubt.
+  void doubt_address() { is_address_doubted_ = last_known_address_.has_value(); }
+  bool is_address_doubted() const { return is_address_doubted_; }
 
   link_writer& writer() { return writer_; }
   reconnect_state& reconnect() { return reconnect_; }
@@ -71,6 +71,7 @@ class link_peer {
   std::optional<resolved_address> last_known_address_;
   time_point up_since_;
   log_limiter dial_errors_;
+  bool is_address_doubted_ = false;
   bool busy_ = false;
 };
 

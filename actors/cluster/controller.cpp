@@ -80,12 +80,14 @@ void add_zone_with_majority(const cluster_view& view, std::vector<notice>& notic
       if (row.is_moving() || row.replicas.size() < 2) continue;
       std::map<std::string_view, std::size_t> counts;
       for (const auto each : row.replicas)
-        if (const auto* node = view.find(each);
-            node && 2 * ++counts[node->zone] > row.replicas.size())
+        if (const auto* node = view.find(each)) ++counts[node->zone];
+      for (const auto& [zone, count] : counts)
+        if (count > 1 && 2 * count >= row.replicas.size())
           return notices.push_back(
-              {(node->zone.empty() ? "the nodes without a zone hold"
-                                   : "zone " + node->zone + " holds") +
-                   " a majority of the replicas of " + name,
+              {(zone.empty() ? "the nodes without a zone hold "
+                             : "zone " + std::string{zone} + " holds ") +
+                   (2 * count > row.replicas.size() ? "a majority" : "half") +
+                   " of the replicas of " + name,
                "spread the nodes evenly over three zones, so that one zone can fail", true});
     }
   }

@@ -209,6 +209,30 @@ TEST(Store, KeepsThePinnedLogDuringASnapshotTransfer) {
   EXPECT_GT(a.data->log().changes().first_index(), from);
 }
 
+// A write that waits while its replica installs a snapshot would otherwise end as unknown.
+TEST(Store, StillRecognizesFreshRequestsAfterASnapshotOfOtherNodesEntries) {
+  node a{"a"};
+  node b{"b"};
+  a.put("first");
+  a.replicate_to(b);
+  const auto sent_at = b.data->records().latest_timestamp();
+  a.put("second");
+  std::string horizon(1, static_cast<char>(log_record_type::received_horizon));
+  a.data->records().applied().encode(horizon);
+  b.data->begin_merge();
+  ASSERT_TRUE(b.data->merge_snapshot_record(std::make_shared<const std::string>(horizon)));
+  std::uint32_t slot = 0;
+  do {
+    const auto chunk = std::make_shared<std::string>();
+    slot = a.data->write_chunk(log_record_type::received_chunk, slot, *chunk);
+    ASSERT_TRUE(b.data->merge_snapshot_record(chunk));
+  } while (slot != 0);
+  ASSERT_TRUE(b.data->end_merge(done{}));
+  ASSERT_TRUE(b.data->records().contains("second"));
+  EXPECT_EQ(b.data->requests().state_of({1}, {1}, sent_at),
+            executed_requests::request_state::fresh);
+}
+
 // Each start that writes adds an origin to the causal context of all later entries.
 TEST(Store, EntriesStaySmallOverThousandsOfRestarts) {
   node a{"a"};

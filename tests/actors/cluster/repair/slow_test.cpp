@@ -54,6 +54,13 @@ TEST_P(SlowDisk, ThatHasStoppedIsNamedAndDoesNotStopTheClientsOfItsNode) {
   EXPECT_EQ(run.await_healthy(), "");
 }
 
+TEST_F(SlowDisk, WhoseSyncsOutlastTheRequestTimeoutIsAvoidedByALeader) {
+  operated_cluster run{with_one_copy(replication_pattern::leader_leader)};
+  run.node("c").disk().set_slowdown(30'000);
+  time_of_writes_after(run, 60s);
+  for (int i = 0; i < 10; ++i) EXPECT_LT(time_of_writes_after(run, 2s), 100ms);
+}
+
 TEST_F(SlowDisk, IsAvoidedByALeaderlessCoordinator) {
   operated_cluster run{with_one_copy(replication_pattern::leaderless)};
   run.node("c").disk().set_slowdown(2500);
@@ -85,25 +92,10 @@ TEST(CatchUp, PinsTheLogOnlyWhileTheReceiverStoresEntries) {
     rewrite_a_blob(run, [&, end = run.world.now() + length] { return run.world.now() >= end; });
     return std::max(run.node("a").disk().used_bytes(), run.node("b").disk().used_bytes());
   };
+  // Node c then asks for further snapshots, each of which pins the log for a while.
   const auto pinned = used_bytes_after(28s);
-  EXPECT_GT(pinned, used_bytes_after(30s) + (2u << 20));
-}
-
-TEST(CatchUp, LeavesTheWritesThatWaitForASnapshotTheirOutcome) {
-  for (const auto pattern : {replication_pattern::leader_leader, replication_pattern::leaderless}) {
-    operated_cluster run{options_for(pattern, 3, 1)};
-    run.world.network().isolate({"c"});
-    run.fill(100);
-    run.world.network().heal();
-    std::vector<call_result<courier::Receipt>> calls;
-    for (int i = 0; i < 1000; ++i, run.world.run_for(3ms))
-      for (const auto* name : {"a", "c"})
-        calls.push_back(run.client(name).call<courier::Add>(ref<courier::sink>{name},
-                                                            [](auto add) { add.setAmount(1); }));
-    run.world.run_for(6s);
-    ASSERT_TRUE(has_logged(run, "c installed a snapshot"));
-    EXPECT_EQ(std::ranges::count_if(calls, is_unknown), 0);
-  }
+  EXPECT_GT(pinned, 8u << 20);
+  EXPECT_LT(used_bytes_after(100s), 2 * pinned);
 }
 
 // -- Links

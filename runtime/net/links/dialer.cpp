@@ -90,7 +90,14 @@ dial_outcome connect_to(const endpoint& address, int cancel, const dial_options&
   if (!options.last_known || !has_host_name(address))
     return connect_to_any(address, resolve_host(address, cancel), cancel, options);
   const owned_socket abandoned{::eventfd(0, EFD_CLOEXEC)};
-  auto lookup = std::async([&] { return resolve_host(address, abandoned.get()); });
+  std::packaged_task job{[&] { return resolve_host(address, abandoned.get()); }};
+  auto lookup = job.get_future();
+  std::jthread resolver;
+  try {
+    resolver = std::jthread{[&job] { job(); }};
+  } catch (const std::system_error& error) {
+    return {owned_socket{}, false, to_string(address) + ": cannot start a thread: " + error.what()};
+  }
   for (pollfd cancelled{cancel, POLLIN, 0};;) {
     std::optional<result<std::vector<resolved_address>>> candidates;
     if (lookup.wait_for(std::chrono::milliseconds{attempt_ms_max}) != std::future_status::timeout)

@@ -85,6 +85,7 @@ struct BackupBlock {
       createdMillis @2 :Int64;  # The start of the backup, in milliseconds since the Unix epoch.
       services @3 :List(Service);
       warnings @4 :List(Text);  # Why the backup may lack writes or messages.
+      isFrozen @7 :Bool;        # True if the backup has frozen its cluster.
     }
     records @5 :BackupRecords;
     summary :group {

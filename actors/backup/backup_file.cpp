@@ -29,6 +29,7 @@ manifest manifest_of(BackupBlock::Manifest::Reader block) {
   for (const auto each : block.getServices())
     content.partitions[each.getName()] = each.getPartitions();
   for (const auto each : block.getWarnings()) content.warnings.emplace_back(each.cStr());
+  content.is_frozen = block.getIsFrozen();
   return content;
 }
 
@@ -146,6 +147,7 @@ status file_writer::write_manifest(const manifest& content) {
   capnp::MallocMessageBuilder arena;
   auto block = arena.initRoot<BackupBlock>().initManifest();
   block.setBackupId(content.backup_id);
+  block.setIsFrozen(content.is_frozen);
   block.setCluster(content.cluster);
   block.setCreatedMillis(content.created_ms);
   auto services = block.initServices(static_cast<unsigned>(content.partitions.size()));

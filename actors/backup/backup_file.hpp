@@ -29,6 +29,7 @@ struct manifest {
   std::int64_t created_ms = 0;                           ///< Milliseconds since the Unix epoch.
   std::map<std::string, std::uint32_t> partitions = {};  ///< The partition count of each service.
   std::vector<std::string> warnings = {};  ///< Why the backup may lack writes or messages.
+  bool is_frozen = false;                  ///< See backup_options::freezes.
 };
 
 /// The amount of data that a command has processed.

@@ -140,7 +140,8 @@ status repartitioner::survey(message::BackupRecords::Reader records) {
   return visit_records(records, [&](std::string_view key, std::string_view value) -> status {
     if (!is_hidden(*owner.definition, key)) return done{};
     const auto hidden = entities::hidden_key::parse(key);
-    if (!hidden) return unknown_record_error(name, key);
+    if (!hidden || hidden->partition != records.getPartition())
+      return unknown_record_error(name, key);
     return survey_record({name, owner, *hidden, std::string{value}});
   });
 }

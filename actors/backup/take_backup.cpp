@@ -15,12 +15,16 @@ namespace {
 constexpr int cut_attempts_max = 3;
 
 /// Removes the records that have a meaning only in this cluster, such as the backup's own pause
-/// or freeze. Returns malformed input unchanged.
-std::string without_transient_records(std::string_view encoded) {
+/// or freeze. Returns malformed input unchanged. Sets `is_frozen` if it finds the marker of a
+/// freeze.
+std::string without_transient_records(std::string_view encoded, bool& is_frozen) {
   using entities::section;
   std::string kept;
   const bool is_valid = decode_records(encoded, [&](auto key, auto value) {
-    if (key == restore_marker_key && is_freeze_marker(value)) return;
+    if (key == restore_marker_key && is_freeze_marker(value)) {
+      is_frozen = true;
+      return;
+    }
     const auto hidden = entities::hidden_key::parse(key);
     if (!hidden || (hidden->section != section::pause && hidden->section != section::barrier &&
                     hidden->section != section::log))
@@ -39,9 +43,10 @@ class backup_run {
     if (outcome) outcome = pin_snapshots();
     if (outcome) outcome = file_.write_manifest(make_manifest());
     if (outcome) outcome = copy_records();
+    if (outcome) outcome = check_freeze();
     if (outcome) outcome = file_.write_summary();
     if (outcome) return backup_report{make_manifest(), file_.written()};
-    if (!may_be_frozen_) return outcome.error();
+    if (!relies_on_freeze_) return outcome.error();
     return failure{outcome.error().code, outcome.error().text + "; " + frozen_cluster_advice};
   }
 
@@ -59,6 +64,10 @@ class backup_run {
     status cut = done{};
     for (int attempt = 0; attempt < cut_attempts_max; ++attempt) {
       if ((cut = pin_consistent_cut(with_entities))) return cut;
+      // A cluster that is already frozen rejects the pause, and needs none.
+      relies_on_freeze_ =
+          !options_.best_effort && cut.error().text.ends_with(frozen_cluster_reason);
+      if (relies_on_freeze_) return select_sources(with_entities);
       if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
     }
     if (auto allowed =
@@ -68,14 +77,25 @@ class backup_run {
     return select_sources(with_entities);  // A failed attempt has released some snapshots.
   }
 
-  /// With several writers, a replica executes requests until it has received the marker.
+  /// With several writers, a replica executes requests until it has received the marker. The
+  /// marker must also follow, and not race with, the erasure of an earlier marker.
   status freeze(const partition_set& partitions) {
     if (!agents_.unreachable().empty())
       return failure{errc::unreachable,
                      "--freeze needs all nodes: " + agents_.unreachable().front()};
-    may_be_frozen_ = true;
+    if (auto ready = synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true); !ready)
+      return ready;
+    relies_on_freeze_ = true;
     const auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions));
     return marked ? synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true) : marked;
+  }
+
+  /// Without a pause, the snapshots form a consistent cut only if each has the marker.
+  status check_freeze() const {
+    for (const auto& [partition, node] : source_of_)
+      if (relies_on_freeze_ && !frozen_.contains(partition))
+        return failure{errc::unreachable, partition.text() + " is not frozen on node " + node};
+    return done{};
   }
 
   /// Pins each partition at the first node whose replica has the acknowledged writes.
@@ -147,7 +167,8 @@ class backup_run {
           if (auto written = write_if_selected(node, records); !written) return written;
         if (reply->getIsComplete()) sources.erase(node);
         options_.on_progress(file_.written());
-        agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
+        // A frozen cluster has no clients to spare, and each pause would add to the downtime.
+        if (!relies_on_freeze_) agents_.wait(std::chrono::milliseconds{reply->getRestMillis()});
       }
     for (const auto& [partition, node] : source_of_)
       if (!copied_.contains(partition))
@@ -165,12 +186,15 @@ class backup_run {
         source_of_.find({service, {records.getPartition(), layout->second.partitions}});
     if (source == source_of_.end() || source->second != node) return done{};
     copied_.insert(source->first);
-    const auto encoded = text_of(records.getEncoded());
-    return file_.write_records(service, records.getPartition(), without_transient_records(encoded));
+    bool is_frozen = false;
+    const auto kept = without_transient_records(text_of(records.getEncoded()), is_frozen);
+    if (is_frozen) frozen_.insert(source->first);
+    return file_.write_records(service, records.getPartition(), kept);
   }
 
   manifest make_manifest() const {
-    manifest content{options_.backup_id, options_.cluster, options_.now_ms, {}, warnings_};
+    manifest content{options_.backup_id, options_.cluster, options_.now_ms, {},
+                     warnings_,          options_.freezes};
     for (const auto& [name, layout] : agents_.services())
       content.partitions[name] = layout.partitions;
     return content;
@@ -182,7 +206,8 @@ class backup_run {
   std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
   partition_set copied_;
   std::vector<std::string> warnings_;
-  bool may_be_frozen_ = false;
+  bool relies_on_freeze_ = false;
+  partition_set frozen_;  ///< The partitions whose snapshots have the marker of a freeze.
 };
 
 }  // namespace
@@ -192,14 +217,21 @@ result<backup_report> take_backup(const transport& nodes, const backup_options& 
   return backup_run{nodes, options, std::move(sink)}.run();
 }
 
-/// With several writers, a replica can only erase a marker that it has received.
+/// With several writers, a replica can only erase a marker that it has received. Suppose that an
+/// interrupted freeze has reached only node a, which is down. Its marker freezes b and c when it
+/// returns, so the operator must know that the command has to be repeated then.
 status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
   agent_client agents{nodes, attempt_id};
   if (auto connected = agents.connect(); !connected) return connected;
   const auto all = agents.partitions([](auto&, auto&) { return true; });
-  auto outcome = synchronize_replicas(agents, all);
-  if (outcome) outcome = first_error(agents.run_anywhere(step::UNFREEZE, all));
-  return outcome ? synchronize_replicas(agents, all) : outcome;
+  const auto complete = synchronize_replicas(agents, all, /*needs_all_replicas=*/true);
+  const auto erased = first_error(agents.run_anywhere(step::UNFREEZE, all));
+  if (!complete)
+    return failure{
+        errc::unreachable,
+        "not every replica has answered; run the command again once all nodes are back: " +
+            complete.error().text};
+  return erased ? synchronize_replicas(agents, all) : erased;
 }
 
 }  // namespace understudy::backup

@@ -25,7 +25,7 @@ namespace understudy::backup {
 
 /// The end of the error of a backup that has failed after freezing the cluster.
 inline constexpr const char* frozen_cluster_advice =
-    "the cluster stays frozen until you run `backup --unfreeze`; you can also repeat the backup";
+    "the cluster stays frozen, perhaps only in part: repeat the backup, or run `backup --unfreeze`";
 
 struct backup_options {
   std::uint64_t backup_id = 0;  ///< A random number.
@@ -50,7 +50,8 @@ struct backup_report {
 result<backup_report> take_backup(const transport& nodes, const backup_options& options,
                                   byte_sink sink);
 
-/// Lets a frozen cluster continue. `attempt_id` is a random number.
+/// Lets a frozen cluster continue. `attempt_id` is a random number. Unfreezes what it can reach,
+/// but fails if an unreachable multi-writer replica may still have a marker.
 status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id);
 
 }  // namespace understudy::backup

@@ -231,9 +231,10 @@ void add_restore_or_freeze(const cluster_health& health, std::vector<finding>& f
       if (service.getReason() == frozen_cluster_reason)
         return found.push_back(
             {health_level::unavailable,
-             fmt::format("{} rejects all requests, because a backup has frozen it",
+             fmt::format("{} rejects requests, because a backup has frozen it",
                          service.getName().cStr()),
-             "use the new cluster, or stop it and run the command backup --unfreeze"});
+             "if the backup was interrupted, repeat it; otherwise use the new cluster, or stop "
+             "that cluster and run the command backup --unfreeze"});
       if (service.getReason() == unfinished_restore_reason)
         return found.push_back(
             {health_level::unavailable,

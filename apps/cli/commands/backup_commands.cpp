@@ -173,7 +173,8 @@ std::string describe_backup(const backup::manifest& content, const backup::total
   for (const auto& [name, count] : content.partitions)
     services += fmt::format("{}{} with {} partition{}", services.empty() ? "" : ", ", name, count,
                             count == 1 ? "" : "s");
-  return fmt::format("cluster {} at {:%Y-%m-%d %H:%M:%S} UTC: {}; {}", content.cluster,
+  return fmt::format("{}cluster {} at {:%Y-%m-%d %H:%M:%S} UTC: {}; {}",
+                     content.is_frozen ? "frozen " : "", content.cluster,
                      fmt::gmtime(static_cast<std::time_t>(content.created_ms / 1000)), services,
                      describe_size(size));
 }
@@ -247,6 +248,10 @@ int run_restore_command(const app& application, const cluster_config* config,
              describe_backup((*report).content, (*report).size));
   for (const auto& [name, count] : (*report).multiplied)
     print_line("{} now has {} partitions", name, count);
+  if (!(*report).multiplied.empty() && !(*report).content.is_frozen)
+    print_line(
+        stderr,
+        "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
   return exit_ok;
 }
 

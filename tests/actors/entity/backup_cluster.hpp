@@ -4,6 +4,7 @@
 #include "actors/backup/backup_agent.hpp"
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
+#include "actors/client/gateway.hpp"
 #include "tests/actors/entity/courier_cluster.hpp"
 #include "tests/support/record_counter.hpp"
 
@@ -80,6 +81,25 @@ class backup_cluster : public courier_cluster {
   std::string restore(const std::string& file) { return restore(source_of(file)); }
   std::string unfreeze() {
     return error_text(us::backup::unfreeze_cluster(connect(), world().random().next()));
+  }
+
+  /// Executes a built-in request, and returns the serialized reply.
+  template <class Request, class Fill>
+  std::string submit(const std::string& service, Fill fill) {
+    const auto body = std::make_shared<capnp::MallocMessageBuilder>();
+    fill(body->initRoot<Request>());
+    const auto outcome = std::make_shared<std::optional<us::call_outcome>>();
+    node("a").call([&] {
+      us::post(node("a").context()->registry->find(us::gateway_key(service)),
+               us::execute_batch{{us::execute_request{
+                   capnp::typeId<Request>(), body,
+                   [outcome](us::call_outcome ended) { *outcome = std::move(ended); }}}});
+    });
+    if (!advance_until([&] { return outcome->has_value(); }, 15s) ||
+        (*outcome)->kind != us::outcome_kind::done)
+      throw std::runtime_error{"a built-in request has failed: " +
+                               (*outcome ? (*outcome)->text : "")};
+    return (*outcome)->reply;
   }
 
   us::call_result<counter::Total> start_add(const std::string& at, const std::string& name,

@@ -9,6 +9,8 @@
 
 #include <random>
 
+#include "messages/snapshot.capnp.h"
+
 namespace courier {
 namespace {
 
@@ -242,7 +244,9 @@ TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
   const auto records = [](const us::result<std::string>& bytes) {
     return (*us::backup::verify_backup(source_of(*bytes), {})).size.records;
   };
-  EXPECT_EQ(records(source.backup({.freezes = true})), records(file)) << "the timer has fired";
+  const auto plain = source.backup();
+  ASSERT_EQ(error_text(plain), "");
+  EXPECT_EQ(records(plain), records(file)) << "the timer has fired";
 
   ASSERT_EQ(source.unfreeze(), "");
   source.advance(5s);
@@ -250,6 +254,29 @@ TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
   EXPECT_EQ(source.state<courier::source>("x").getRings(), 1u);
   source.node("c").crash();
   EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("--freeze needs all nodes"));
+}
+
+TEST_P(Backup, WithFreezeFailsIfAPartitionHasContinued) {
+  backup_cluster source{options()};
+  source.before_call = [&, is_done = false](auto&, step action) mutable {
+    if (action != step::PIN || std::exchange(is_done, true)) return true;
+    source.submit<us::message::ImportRecords>("counter", [](auto late) { late.setUnfreeze(); });
+    source.advance(100ms);
+    return true;
+  };
+  EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("counter/0 is not frozen"));
+}
+
+TEST_P(Backup, AFreezeCanBeUndoneWhileANodeIsDown) {
+  auto asynchronous = options();
+  asynchronous.acknowledge = us::acknowledgement::async;
+  backup_cluster source{asynchronous};
+  ASSERT_EQ(error_text(source.backup({.freezes = true})), "");
+  source.node("c").kill();
+  source.advance(3s);
+  EXPECT_EQ(source.unfreeze().find("once all nodes are back") == std::string::npos,
+            GetParam() == replication_pattern::leader_follower);
+  EXPECT_EQ(source.add("a", "x"), 1);
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, Backup, testing::ValuesIn(backup_patterns),

@@ -41,22 +41,21 @@ std::map<section, int> count_sections(const std::string& file) {
   return counts;
 }
 
-/// Submits a built-in request to each partition of `service`, and returns the finished calls.
-template <class Request, class Reply, class Fill>
+/// Submits a built-in request to each partition of `service`, and returns the replies.
+template <class Request, class Fill>
 auto call_each_partition(backup_cluster& cluster, const std::string& service, Fill fill) {
-  std::vector<us::call_result<Reply>> calls;
+  std::vector<std::string> replies;
   const auto count = cluster.node("a").context()->entity_host->find_service(service)->partitions;
   for (std::uint32_t i = 0; i < count; ++i)
-    calls.push_back(cluster.client_for(service, "a").call<Request, Reply>([&](auto request) {
+    replies.push_back(cluster.submit<Request>(service, [&](auto request) {
       request.setPartition(i);
       fill(request, count);
     }));
-  for (auto& each : calls) EXPECT_TRUE(each.wait().done()) << each.error_message();
-  return calls;
+  return replies;
 }
 
 void hold_messages(backup_cluster& cluster, const std::string& service) {
-  call_each_partition<us::message::OutboxRequest, us::message::OutboxReply>(
+  call_each_partition<us::message::OutboxRequest>(
       cluster, service, [](auto request, auto) { request.initPauseDelivery().setMillis(60'000); });
 }
 
@@ -189,19 +188,22 @@ TEST(MorePartitions, MessagesThatAreSetAsideAndDeadLettersFollowTheirEntities) {
     EXPECT_EQ(target.state<sink>(key).getCount(), 4u);
     EXPECT_EQ(target.state<sink>(key).getMisordered(), 0u);
   }
-  const auto lists = call_each_partition<us::message::OutboxRequest, us::message::OutboxReply>(
+  const auto lists = call_each_partition<us::message::OutboxRequest>(
       target, "courier", [](auto request, auto) { request.setListDeadLetters(""); });
-  for (std::uint32_t i = 0; i < lists.size(); ++i)
-    for (unsigned j = 0; j < lists[i].reply().getIds().size(); ++j) {
-      const std::string bytes{us::text_of(lists[i].reply().getRecords()[j])};
-      const us::entities::stored_message letter{bytes};
+  for (std::uint32_t i = 0; i < lists.size(); ++i) {
+    const us::entities::outbox_reply listed{lists[i]};
+    for (unsigned j = 0; j < listed->getIds().size(); ++j) {
+      const us::entities::stored_message letter{listed->getRecords()[j]};
       EXPECT_EQ(us::partition_of(us::text_of(letter->getSender().getKey()), 6), i);
-      EXPECT_EQ(us::entities::partition_of_dead_letter(lists[i].reply().getIds()[j].cStr()), i);
+      EXPECT_EQ(us::entities::partition_of_dead_letter(listed->getIds()[j].cStr()), i);
     }
+  }
   EXPECT_EQ(target.dead_letter_count(), 24u);
 }
 
 // -- Flows, requests, tables and jobs
+
+using late_reply = us::entities::stored_record<us::message::LateReply>;
 
 class flows_cluster : public backup_cluster {
  public:
@@ -223,39 +225,35 @@ class flows_cluster : public backup_cluster {
     EXPECT_TRUE(result.done()) << result.error_message();
     return result;
   }
-  /// Sends what the HTTP API sends: a new request, or with `id` the GET or DELETE of its Location.
+  /// Sends what the HTTP API sends: a new request, or with `id` the GET of its Location.
   template <class Request, class Fill = us::detail::no_fill>
-  auto invoke(const char* entity, const std::string& key, const std::string& id, Fill fill = {},
-              bool cancels = false) {
-    return client_at("a")
-        .call<us::message::Invoke, us::message::LateReply>([&](auto request) {
-          request.setEntity(entity);
-          request.setKey(us::data_of(key));
-          request.setType(capnp::typeId<Request>());
-          fill(request.getBody().template initAs<Request>());
-          request.setAcceptsLateReply(true);
-          if (!id.empty()) request.setResume(id);
-          request.setCancels(cancels);
-        })
-        .wait();
+  auto invoke(const char* entity, const std::string& key, const std::string& id, Fill fill = {}) {
+    return submit<us::message::Invoke>("flows", [&](auto request) {
+      request.setEntity(entity);
+      request.setKey(us::data_of(key));
+      request.setType(capnp::typeId<Request>());
+      fill(request.getBody().template initAs<Request>());
+      request.setAcceptsLateReply(true);
+      if (!id.empty()) request.setResume(id);
+    });
   }
   /// Returns the id of a new open request.
   std::string ask(const std::string& desk, unsigned delay_ms) {
     const auto opened =
         invoke<flows::Ask>("desk", desk, "", [&](auto in) { in.setDelayMs(delay_ms); });
-    return opened.reply().getId();
+    return late_reply(opened)->getId();
   }
   /// Returns the text of a late reply, or an empty string.
   template <class Request>
   std::string reply_to(const char* entity, const std::string& key, const std::string& id) {
-    const auto late = invoke<Request>(entity, key, id);
-    if (!late.reply().isReply()) return {};
-    const std::string bytes{us::text_of(late.reply().getReply())};
-    return us::entities::stored_record<flows::Notes>(bytes)->getText();
+    const auto bytes = invoke<Request>(entity, key, id);
+    const late_reply late{bytes};
+    if (!late->isReply()) return {};
+    return us::entities::stored_record<flows::Notes>(late->getReply())->getText();
   }
   /// Starts or repeats the broadcast of an Item with the value 1 to the followers.
   void broadcast() {
-    call_each_partition<us::message::OperatorRequest, us::message::OperatorReply>(
+    call_each_partition<us::message::OperatorRequest>(
         *this, "flows", [](auto request, std::uint32_t count) {
           auto send = request.initSend();
           send.setId("b");
@@ -278,7 +276,7 @@ TEST(MorePartitions, OpenRequestsTimersAndFlowsSurviveTwoMultiplications) {
   for (const auto& key : spread_keys()) {
     const auto forwarded =
         first.invoke<flows::Forward>("agent", key, "", [&](auto in) { in.setTo("far " + key); });
-    ids[key] = {first.ask(key, 1), first.ask(key, 8000), forwarded.reply().getId()};
+    ids[key] = {first.ask(key, 1), first.ask(key, 8000), late_reply(forwarded)->getId()};
     first.call<flows::saga<false>, flows::Start>(key);
     first.call<flows::starter, flows::Start>(key, [](auto in) { in.setWithinMs(8000); });
     first.call<flows::starter, flows::Start>("stopped " + key);
@@ -294,7 +292,7 @@ TEST(MorePartitions, OpenRequestsTimersAndFlowsSurviveTwoMultiplications) {
   flows_cluster third{8};
   ASSERT_EQ(third.restore(file), "");
   for (const auto& key : spread_keys()) {
-    EXPECT_TRUE(third.invoke<flows::Ask>("desk", key, ids[key][1]).reply().isOpen());
+    EXPECT_TRUE(late_reply(third.invoke<flows::Ask>("desk", key, ids[key][1]))->isOpen());
     third.call<flows::desk, flows::Release>("far " + key, [](auto in) { in.setText("released"); });
     third.call<flows::starter, flows::Stop>("stopped " + key);
   }
@@ -366,11 +364,10 @@ TEST(MorePartitions, TablesFanOutsAndBroadcastsContinue) {
 
 TEST(MorePartitions, ParkRulesApplyInEveryNewPartition) {
   flows_cluster old{1};
-  call_each_partition<us::message::OperatorRequest, us::message::OperatorReply>(
-      old, "flows", [](auto request, auto) {
-        request.initPark().setService("flows");
-        request.getPark().setReceiver("outside");
-      });
+  call_each_partition<us::message::OperatorRequest>(old, "flows", [](auto request, auto) {
+    request.initPark().setService("flows");
+    request.getPark().setReceiver("outside");
+  });
   flows_cluster target{3};
   ASSERT_EQ(target.restore(frozen_backup_of(old)), "");
   for (const auto& key : spread_keys()) target.call<flows::starter, flows::Start>(key);

@@ -68,11 +68,13 @@ void draw_multiplication(scenario& plan, const cluster_config& config, choices& 
   auto random = draw.stream("multiplication");
   plan.commands.push_back({random.between(plan.length / 10, plan.length), "backup", random.next()});
   std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
-  for (const auto& each : config.services)
-    if (const auto factor = draw.pick(each.name + ".factor", 1u, {2, 2, 3, 4}, 0.8);
-        each.replication != replication_pattern::none &&
-        each.partitions * factor <= multiplied_partitions_max)
+  for (const auto& each : config.services) {
+    const auto factor = draw.pick(each.name + ".factor", 1u, {2, 2, 3, 4}, 0.8);
+    auto file = plan.file;
+    file.shared["service." + each.name]["partitions"] = std::to_string(each.partitions * factor);
+    if (each.partitions * factor <= multiplied_partitions_max && file.parse())
       plan.restore_factors[each.name] = factor;
+  }
 }
 
 }  // namespace

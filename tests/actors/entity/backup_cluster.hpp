@@ -12,7 +12,7 @@
 
 namespace courier {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""s, std::chrono_literals::operator""ms;
 using us::replication_pattern;
 using us::backup::step;
 

@@ -63,7 +63,7 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
         is_in_doubt_ |= last.kind == outcome_kind::unknown && is_write_in_flight();
         at_.is_sent = false;
         at_.close();
-        if (ended.is_retryable) pool.report_failure(at_.node);
+        if (ended.is_retryable) leave_node(pool, last.reason);
         // Poison requests: a request that may have crashed two nodes is not sent to a third node.
         if (!ended.is_retryable || (is_in_doubt_ && resend_ == resend_rule::never) ||
             lost_connections_ >= 2) {
@@ -82,13 +82,15 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
   // The wait for a late reply stays at the node that has accepted the request.
   if (!std::exchange(stays_at_node_, false)) at_.node = pool.home_node();
   resend_ = resend_rule::read;
+  suits_any_node_ = false;
   return pool.timer()
       .timeoutAfter(timeout, pool.route(at_, call_))
       .then([this, &pool, timeout](
                 std::variant<routed_call, attempt_result> routing) -> kj::Promise<attempt_result> {
         auto* routed = std::get_if<routed_call>(&routing);
         if (routed == nullptr) return std::get<attempt_result>(std::move(routing));
-        if (routed->suits_any_node) pool.move_to_least_busy_node(at_);
+        suits_any_node_ = routed->suits_any_node;
+        if (suits_any_node_) pool.move_to_least_busy_node(at_);
         const auto now = kj::systemPreciseMonotonicClock().now();
         if (!is_in_doubt_) sent_at_ = now;
         // The leader rejects the retry if it may have forgotten the key of the earlier attempt.
@@ -111,6 +113,14 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
         if (resend_ == resend_rule::never) return answered;
         return pool.timer().timeoutAfter(timeout, kj::mv(answered));
       });
+}
+
+// Every node passes on the rejections of one overloaded leader. If these counted as failures, the
+// client would send all calls to one node, on new connections, just when the load is highest.
+void call_runner::leave_node(node_pool& pool, message::Reason reason) {
+  if (reason != message::Reason::OVERLOADED) return pool.report_failure(at_.node);
+  at_.overloaded = at_.node;
+  if (!suits_any_node_) pool.move_home_from(at_.node);
 }
 
 attempt_result call_runner::on_connection_error(const node_pool& pool, const kj::Exception& error) {

@@ -35,6 +35,8 @@ class call_runner {
   kj::Promise<call_outcome> attempt_until_final(node_pool& pool, const cluster_access& access);
   kj::Promise<attempt_result> attempt_once(node_pool& pool, kj::Duration timeout);
   attempt_result on_connection_error(const node_pool& pool, const kj::Exception& error);
+  /// Steers the next attempt away from the node of an attempt that has ended for `reason`.
+  void leave_node(node_pool& pool, message::Reason reason);
   bool is_write_in_flight() const { return resend_ != resend_rule::read && at_.is_sent; }
 
   encoded_call call_;
@@ -44,7 +46,8 @@ class call_runner {
   resend_rule resend_ = resend_rule::read;
   std::function<void()> on_accepted_;  ///< Null once it has been called.
   bool is_in_doubt_ = false;
-  bool stays_at_node_ = false;  ///< True if the next attempt goes to the node of the last attempt.
+  bool suits_any_node_ = false;  ///< See routed_call. Applies to the request in `at_`.
+  bool stays_at_node_ = false;   ///< True if the next attempt goes to the node of the last attempt.
   /// The start of the first attempt in doubt, or else of the latest attempt.
   kj::TimePoint sent_at_ = kj::origin<kj::TimePoint>();
   unsigned failures_ = 0;

@@ -42,9 +42,10 @@ void node_pool::move_to_least_busy_node(attempt& at) {
     const auto found = candidates_.find(nodes_[position]);
     if (found == candidates_.end()) continue;
     auto& [node, state] = *found;
-    if (!state.is_ready && node != home_) {
+    if (state.health == state.failed || (state.health == state.untested && node != home_)) {
       if (timer().now() >= state.probe_due_at) probe(node, state);
-    } else if (best == nullptr || state.load.use_count() < best->load.use_count()) {
+    } else if (node != at.overloaded &&
+               (best == nullptr || state.load.use_count() < best->load.use_count())) {
       best = &state;
       at.node = node;
       turn_ = position + 1;
@@ -63,7 +64,7 @@ void node_pool::probe(const node_ref& node, candidate& state) {
                     .then([](const http_response& head) { return head.status == 200; },
                           [](kj::Exception&&) { return false; })
                     .then([this, &state](bool is_ready) {
-                      state.is_ready = is_ready;
+                      state.health = is_ready ? state.ready : state.failed;
                       state.probe_due_at = timer().now() + probe_interval;
                     })
                     .eagerlyEvaluate(nullptr);
@@ -77,11 +78,23 @@ node_ref node_pool::node_after(const node_ref& node) const {
 void node_pool::report_failure(const node_ref& node) {
   std::erase_if(idle_, [&](const auto& each) { return each->node == node; });
   if (const auto found = candidates_.find(node); found != candidates_.end()) {
-    found->second.is_ready = false;
+    found->second.health = candidate::failed;
     found->second.probe_due_at = timer().now() + probe_interval;
     found->second.probe = nullptr;
   }
-  if (node == home_) home_ = node_after(node);
+  move_home_from(node);
+}
+
+void node_pool::move_home_from(const node_ref& node) {
+  if (node != home_) return;
+  home_ = node_after(node);
+  auto next = home_;
+  for (std::size_t i = 0; i < nodes_.size() && next != node; ++i, next = node_after(next)) {
+    const auto found = candidates_.find(next);
+    if (found == candidates_.end() || found->second.health != candidate::ready) continue;
+    home_ = next;
+    return;
+  }
 }
 
 void node_pool::learn_nodes(const std::vector<node_address>& listed) {

@@ -4,9 +4,9 @@
 ///
 /// A node that answers from its own replica shows a client its own writes only if the client stays
 /// there. Such calls, and all watches, go to the *home node* until an attempt fails there. The
-/// other calls go to the node with the fewest running calls (least connections). Beside the home
-/// node, only a node that has answered GET /readyz takes part, so no call has to find out whether a
-/// dead machine is back.
+/// other calls go to the node with the fewest running calls (least connections). Beside a home
+/// node that has never failed, only a node that has answered GET /readyz takes part, so no call has
+/// to find out whether a dead machine is back.
 ///
 /// The pool never resends a request by itself, not even on a keep-alive connection that the node
 /// has just closed, because the node may have executed the request (RFC 9110, 9.2.2).
@@ -44,6 +44,7 @@ class node_pool {
     kj::Own<connection> link = {};
     kj::Own<kj::AsyncInputStream> body = {};  ///< The body of the response. Reads from `link`.
     std::shared_ptr<const void> load = {};    ///< Counts the attempt as running at `node`.
+    node_ref overloaded = {};  ///< The node that has last rejected the request as overloaded.
 
     /// Closes the connection, if there is one.
     void close() {
@@ -64,8 +65,10 @@ class node_pool {
   /// Returns the node that follows `node` in round-robin order.
   node_ref node_after(const node_ref& node) const;
   /// Closes the idle connections to `node`, and avoids it until a probe succeeds. If `node` is the
-  /// home node, the next node takes its place.
+  /// home node, calls move_home_from().
   void report_failure(const node_ref& node);
+  /// If `node` is the home node, replaces it by the next ready node, or else by the next node.
+  void move_home_from(const node_ref& node);
   /// Returns the delay before the next attempt: exponential backoff with jitter, at most 500 ms.
   kj::Duration backoff(unsigned failures);
 
@@ -84,7 +87,8 @@ class node_pool {
  private:
   /// A node over which the pool spreads calls.
   struct candidate {
-    bool is_ready = false;  ///< True from a successful probe until a failure.
+    /// A node is `ready` from a successful probe until a failure.
+    enum { untested, ready, failed } health = untested;
     kj::TimePoint probe_due_at = kj::origin<kj::TimePoint>();
     /// Each running attempt holds a copy, which use_count() thus counts.
     std::shared_ptr<const void> load = std::make_shared<char>();

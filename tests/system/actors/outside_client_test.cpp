@@ -4,6 +4,7 @@
 
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/http_client.hpp"
+#include "runtime/net/http/http_server.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/secure_cluster.hpp"
 #include "tests/system/actors/tally.hpp"
@@ -285,17 +286,62 @@ TEST_F(OutsideClient, StaysAtOneNodeWithSeveralWriters) {
   EXPECT_TRUE(eventually([&] { return cluster.calls_at("b", "Add") == 30; }));
 }
 
-TEST_F(OutsideClient, SendsNoCallToANodeThatIsNotReady) {
-  std::vector<std::string> script(21, json_response(200, R"({"value":5})"));
-  script[0] = json_response(
-      200,
-      R"({"services":[{"name":"kv","requests":["Add"],"replication":"none","any_node":true}]})");
-  scripted_server home{script};
-  scripted_server unready{{json_response(503, "{}"), script[1]}};
-  auto outside = client::from_addresses({home.address, unready.address}, {.timeout = 60s});
-  for (int i = 0; i < 20; ++i)
-    EXPECT_EQ(value_of(outside.call<tally::Add, tally::Count>(service_ref{"kv"}, amount(1))), 5);
-  EXPECT_EQ(home.requests().size(), 21u);
+/// A node that serves any number of calls, and counts them.
+struct counting_node {
+  counting_node() {
+    server->serve([this](const http_request& request, const http_reply& reply) {
+      if (request.path == "/readyz") return reply.send({is_ready ? 200 : 503, "{}"});
+      if (request.method == "GET")
+        return reply.send({200, R"({"services":[{"name":"kv","requests":["Add"],)"
+                                R"("replication":"leader-follower","any_node":true}]})"});
+      ++calls;
+      const auto* reason = next_rejection.exchange(nullptr);
+      reply.send(reason ? http_failure(503, "rejected", reason, "") : http_response{200, "{}"});
+    });
+  }
+  std::string address() const { return "127.0.0.1:" + std::to_string(server->port()); }
+
+  std::atomic<bool> is_ready{true};
+  std::atomic<const char*> next_rejection{nullptr};
+  std::atomic<int> calls{0};
+  std::unique_ptr<http_server> server = std::move(*http_server::bind({"127.0.0.1", 0}));
+};
+
+/// A client that has begun to spread its calls over the nodes a and c. Node b is not ready.
+struct SpreadingClient : testing::Test {
+  SpreadingClient() {
+    b.is_ready = false;
+    EXPECT_TRUE(eventually([this] { return add(1), c.calls > 0; }));
+    a.calls = c.calls = 0;
+  }
+  void add(int count, const submit_options& options = {}) {
+    for (int i = 0; i < count; ++i)
+      value_of(outside.call<tally::Add, tally::Count>(service_ref{"kv"}, amount(1), options));
+  }
+  std::vector<int> calls() const { return {a.calls, b.calls, c.calls}; }
+
+  const submit_options at_home{.acknowledge = acknowledgement::async};
+  counting_node a, b, c;
+  client outside =
+      client::from_addresses({a.address(), b.address(), c.address()}, {.timeout = 60s});
+};
+
+TEST_F(SpreadingClient, SendsNoCallToANodeThatIsNotReady) {
+  add(10);
+  EXPECT_THAT(calls(), testing::ElementsAre(5, 0, 5));
+  a.is_ready = false;
+  a.next_rejection = "stopping";
+  add(10);
+  add(10, at_home);
+  EXPECT_THAT(calls(), testing::ElementsAre(6, 0, 25));
+}
+
+TEST_F(SpreadingClient, KeepsSpreadingAndKeepsItsHomeUnderOverload) {
+  a.next_rejection = c.next_rejection = "overloaded";
+  add(10);
+  EXPECT_THAT(calls(), testing::ElementsAre(6, 0, 6));
+  add(10, at_home);
+  EXPECT_THAT(calls(), testing::ElementsAre(16, 0, 6));
 }
 
 TEST_F(OutsideClient, NeverResendsAWriteWithLeaderLeader) {

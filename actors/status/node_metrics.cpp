@@ -125,7 +125,7 @@ void add_thread_metrics(metrics& registry, const thread_clocks& threads) {
   for (const auto& [name, time] : threads.read())
     registry
         .make_counter("understudy_thread_cpu_seconds_total",
-                      "User and system CPU time of the event loop and of each HTTP thread",
+                      "User and system CPU time of the threads that serve clients",
                       {{"thread", name}})
         .add(std::chrono::duration<double>(time).count());
 }

@@ -644,7 +644,7 @@ class connection_dispatcher {
     target.mailbox->is_socket_thread() ? adopt() : target.mailbox->post(adopt);
   }
 
-  /// Returns true if new connections must stay in the kernel's backlog. No limit of the table
+  /// Returns true if new connections must wait. No limit of the table
   /// counts the sockets that a thread has yet to adopt or to close, so a flood could otherwise
   /// take all descriptors while one thread waits for a core.
   bool is_behind() const {
@@ -804,7 +804,8 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
         tls_acceptor::options{
             "http", serialize_http(http_error(400, "this port uses TLS; use https://")),
             server.table->connections_max(),
-            std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher)});
+            std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher),
+            std::bind_front(&connection_dispatcher::is_behind, &*server.dispatcher)});
   server.worker = std::thread{[&server, first] {
     server.name_this_thread("http_worker");
     first->run_worker();

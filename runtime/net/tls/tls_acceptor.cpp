@@ -7,6 +7,7 @@
 #include "runtime/net/unauthenticated_connections.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_account.hpp"
+#include "runtime/posix/thread_clocks.hpp"
 
 #include <algorithm>
 #include <ctime>
@@ -69,6 +70,7 @@ class tls_acceptor::worker {
   }
 
   void run() {
+    if (node_->threads) node_->threads->add_this_thread(options_.protocol + "_tls");
     for (std::array<epoll_event, 256> events;;) {
       const int ready =
           ::epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), wait_ms());
@@ -96,11 +98,14 @@ class tls_acceptor::worker {
     return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1, 1024);
   }
 
+  bool is_server_behind() const { return options_.is_server_behind && options_.is_server_behind(); }
+
   int wait_ms() const {
     if (resumable_.empty() && (waiting_.empty() || begun_.size() >= begun_max())) {
       if (has_backlog_ || !waiting_.empty()) return static_cast<int>(retry_interval.count());
       return size() > 0 ? 250 : -1;
     }
+    if (is_server_behind()) return static_cast<int>(retry_interval.count());
     return static_cast<int>(std::chrono::ceil<milliseconds>(budget_.delay(now())).count());
   }
 
@@ -185,6 +190,7 @@ class tls_acceptor::worker {
   /// Runs handshake steps until the budget is used up.
   void serve_handshakes() {
     for (auto start = now(); budget_.delay(start) == duration::zero(); start = now()) {
+      if (is_server_behind()) return;
       const auto used_before = thread_cpu_time();
       if (!resumable_.empty()) {
         const auto found = begun_.find(resumable_.front());

@@ -48,6 +48,9 @@ class tls_acceptor {
     std::size_t connections_max;  ///< The limit on the sockets that the acceptor holds.
     /// Takes over an established connection. Runs on the acceptor's thread, and must not block.
     std::function<void(std::shared_ptr<tls_connection>)> on_established;
+    /// If set, the handshakes wait while this function returns true, because the server has yet to
+    /// take over earlier connections. Runs on the acceptor's thread.
+    std::function<bool()> is_server_behind = {};
   };
 
   /// Starts to accept connections on `listeners`. `node->certificates` must not be null.

@@ -2,13 +2,17 @@
 // and the limits. client_limits_test.cpp has the limits of users and of memory.
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/http/http_server.hpp"
+#include "runtime/net/tls/certificate_store.hpp"
+#include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/posix/thread_clocks.hpp"
 #include "tests/runtime/net/raw_http.hpp"
+#include "tests/support/test_authority.hpp"
 #include "tests/support/waiting.hpp"
 
 #include <gmock/gmock.h>
 
+#include <atomic>
 #include <deque>
 #include <future>
 #include <mutex>
@@ -133,6 +137,37 @@ TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {
   EXPECT_EQ(idle.read_until_closed(), "");
   for (unsigned i = 1; i <= threads; ++i)
     EXPECT_THAT(clients[i].read_until_closed(), testing::EndsWith("{late}"));
+}
+
+TEST(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
+  struct steady_time final : clock {
+    time_point now() const override { return std::chrono::steady_clock::now(); }
+    std::int64_t wall_ms() const override { return 0; }
+    void after(duration, caf::actor, task) override {}
+  };
+  const test::test_authority authority;
+  const auto node = std::make_shared<node_context>();
+  node->ports.clock = std::make_shared<steady_time>();
+  node->metrics = std::make_shared<metrics>();
+  node->certificates =
+      test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
+  auto listeners = test::value_or_throw(listen_on_all({"127.0.0.1", 0}, "admin"));
+  const auto port = bound_port(listeners.front());
+  std::atomic<bool> is_behind{true};
+  std::atomic<int> checks{0};
+  const tls_acceptor acceptor{
+      node,
+      std::move(listeners),
+      {"http", "", 8, [](auto) {}, [&] { return ++checks, is_behind.load(); }}};
+
+  std::string hello;
+  const tls_channel channel{authority.anonymous_credentials(), "127.0.0.1", hello};
+  const raw_http client{port};
+  client.send(hello);
+  ASSERT_TRUE(test::eventually([&] { return checks > 10; }));
+  EXPECT_FALSE(client.has_input());
+  is_behind = false;
+  EXPECT_TRUE(test::eventually([&] { return client.has_input(); }));
 }
 
 }  // namespace

@@ -34,6 +34,11 @@ class raw_http {
     }
   }
 
+  bool has_input() const {
+    pollfd watched{socket_.get(), POLLIN, 0};
+    return ::poll(&watched, 1, 0) > 0;
+  }
+
   /// Reads until the server closes the connection. Appends a marker after a timeout or a reset.
   std::string read_until_closed() const { return read_until(""); }
 

@@ -166,7 +166,7 @@ def run(uses_tls):
         for each in running:
             each.result()
         assert code == 0, f"the node has exited with {code}"
-        assert seconds.keys() == {"event_loop", "http_worker", *(f"http_{i}" for i in range(THREADS))}, seconds
+        assert seconds.keys() == {"event_loop", "http_worker", *["http_tls"] * uses_tls, *(f"http_{i}" for i in range(THREADS))}, seconds
         assert all(float(each) > 0 for each in seconds.values()), seconds
 
 

@@ -445,7 +445,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
   const auto& access = call.access;
   auto options = parse_submit_options(request, access);
   if (!options) return reject_call(call, 400, options.error().text);
-  if (*options != submit_options{} && !is_replicated(name))
+  if (*options != submit_options{.traceparent = options->traceparent} && !is_replicated(name))
     return reject_call(
         call, 400,
         name + " is not replicated: omit acknowledge, reads, after and " + "Idempotency-Key");

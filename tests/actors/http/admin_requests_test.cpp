@@ -116,6 +116,10 @@ TEST_F(AdminApi, RejectsReplicationOptionsForAnUnreplicatedService) {
       send_request({"POST", "/api/v1/services/things/Everything", "{}", {{"acknowledge", "async"}}})
           .status,
       400);
+  const http_headers traced{
+      {"traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}};
+  EXPECT_EQ(send_request({"POST", "/api/v1/services/things/Everything", "{}", {}, traced}).status,
+            200);
   server.reset();
 }
 

@@ -10,6 +10,8 @@
 
 #include <capnp/dynamic.h>
 
+#include <map>
+
 #include "messages/entity.capnp.h"
 #include "messages/http.capnp.h"
 
@@ -323,9 +325,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };
 
-call_batcher::open_batches& call_batcher::own_batches() {
-  const std::lock_guard lock{mutex_};
-  return batches_by_thread_[std::this_thread::get_id()];
+std::weak_ptr<call_batcher::batch>& call_batcher::open_batch(
+    const std::string& service_name) const {
+  thread_local std::map<const call_batcher*, std::map<std::string, std::weak_ptr<batch>>> batches;
+  return batches[this][service_name];
 }
 
 void call_batcher::refuse(const std::string& service_name, const http_response& response,
@@ -359,7 +362,7 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
                                      alone->submit();
                                    });
   }
-  auto& open = own_batches()[service_name];
+  auto& open = open_batch(service_name);
   if (const auto joined = open.lock())
     return joined->add(target, json, options, access, reply, caller);
   const auto started = std::make_shared<batch>(node_, service_name);

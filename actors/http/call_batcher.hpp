@@ -18,11 +18,8 @@
 #include "runtime/node/context.hpp"
 
 #include <atomic>
-#include <map>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <thread>
 #include <variant>
 
 namespace understudy {
@@ -48,16 +45,11 @@ class call_batcher {
  private:
   class batch;
 
-  /// The batches that still accept requests, by service. The job that submits a batch owns the
-  /// batch.
-  using open_batches = std::map<std::string, std::weak_ptr<batch>>;
-
-  /// Returns the batches of the calling thread, which no other thread accesses.
-  open_batches& own_batches();
+  /// Returns the calling thread's batch for `service_name`, which is empty unless a batch still
+  /// accepts requests. The job that submits a batch owns the batch.
+  std::weak_ptr<batch>& open_batch(const std::string& service_name) const;
 
   const node_ptr node_;
-  std::mutex mutex_;  ///< Guards the structure of `batches_by_thread_`, which only grows.
-  std::map<std::thread::id, open_batches> batches_by_thread_;
   /// The last request_flow::caller. The top bit separates HTTP calls from those of other frontends.
   std::atomic<std::uint64_t> last_caller_{std::uint64_t{1} << 63};
 };

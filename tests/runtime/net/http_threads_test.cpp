@@ -109,7 +109,7 @@ TEST_F(HttpThreads, AFloodWaitsInTheBacklogWhileOneThreadIsStuck) {
   EXPECT_THAT(get(clients.back()), testing::StartsWith("{http_"));
 }
 
-TEST_F(HttpThreads, ANewConnectionDisplacesTheOldestOneOfAnotherThread) {
+TEST_F(HttpThreads, AFurtherConnectionDisplacesTheOldestOneOfAnotherThread) {
   for (std::size_t i = 0; i < connections_max; ++i) (void)get(connect());
   for (std::size_t i = 0; i < connections_max; ++i)
     if (i != 2) (void)get(clients[i]);

@@ -32,7 +32,7 @@ PRODUCT = "/api/v1/services/orders/product/"
 ROUTES = re.findall(r"^\| `(GET|POST|DELETE) (/\S*)`", (ROOT / "docs/reference/commands.md").read_text(), re.M)
 # These names reach the handlers, but neither remove the node nor park the work of the other clients.
 NAMES = dict(service="orders", entity="product", key="walked", request="Restock", type="Restock", message="Restock", id="0-1",
-             receiver="order", name="nobody")
+             receiver="partners", name="nobody")
 SETTINGS = 'profile = "lan"\n{}[timing]\nrequest_timeout_ms = 60000\n[service.orders]\npartitions = 2\n'
 
 

@@ -3,7 +3,8 @@
 ///
 /// By Little's law, new work waits for the length of the queue divided by its rate. Only progress
 /// is measured, so a receiver that is down never counts as overloaded. The faster of two intervals
-/// counts, so neither does a single stall.
+/// counts, so neither does a single stall. An interval lasts at least as long as an item, because
+/// slow attempts that have started together also end together, with a pause after each such burst.
 ///
 /// An overload begins when the wait exceeds a bound. It ends after an interval in which nothing has
 /// waited, or when the progress stops. In between, the allowances steer the wait to half of the
@@ -25,6 +26,7 @@ struct queue_progress {
   std::uint64_t done = 0;       ///< The items that have just ended.
   std::uint64_t waiting = 0;    ///< The items that have not had their turn.
   std::string awaiting_entity;  ///< The entity type that has awaited the ended items, or empty.
+  duration service_time{0};     ///< For how long these items have held their slots, in total.
 };
 
 class backlog_meter {
@@ -33,21 +35,24 @@ class backlog_meter {
   /// that queue in `admission`.
   void on_progress(const std::string& name, queue_progress progress, time_point now,
                    duration request_timeout, flow_admission& admission) {
-    // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
-    const duration wait_max = request_timeout / 20;
     if (overloaded_until_ ? now >= *overloaded_until_ : progress.waiting == 0) *this = {};
     if (progress.done == 0 || (progress.waiting == 0 && !overloaded_until_)) return;
     if (!progress.awaiting_entity.empty()) entities_.insert(std::move(progress.awaiting_entity));
     done_ += static_cast<std::int64_t>(progress.done);
     has_waited_ |= progress.waiting > 0;
     since_ = std::min(since_, now);
+    const auto service_time = (service_time_sum_ += progress.service_time) /
+                              static_cast<std::int64_t>(done_sum_ += progress.done);
+    // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
+    const auto wait_max = std::max<duration>(request_timeout / 20, service_time);
     if (now - since_ < wait_max) return;
 
     const bool has_waited = std::exchange(has_waited_, false);
     const auto faster = end_interval(now);
     const auto length = static_cast<std::int64_t>(progress.waiting);
     if (!overloaded_until_ && faster.per_item * length <= wait_max) return;
-    overloaded_until_ = has_waited ? now + std::min(2 * faster.length, request_timeout) : now;
+    const auto pause_max = std::min(2 * faster.length, request_timeout) + 2 * service_time;
+    overloaded_until_ = has_waited ? now + pause_max : now;
     const auto target = std::max<std::int64_t>(wait_max / 2 / faster.per_item, 1);
     // The queue shows a correction late, so correcting the whole error would overshoot.
     for (const auto& entity : entities_)
@@ -72,6 +77,8 @@ class backlog_meter {
   time_point since_ = time_point::max();
   std::int64_t done_ = 0;
   interval previous_;
+  duration service_time_sum_{0};  ///< Of the `done_sum_` items since the queue was empty.
+  std::uint64_t done_sum_ = 0;
   bool has_waited_ = false;  ///< True if an item has waited in the current interval.
   /// The end of the current allowances, or nullopt without an overload.
   std::optional<time_point> overloaded_until_;

@@ -342,8 +342,9 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
         queue == work.effects.end() ? 0 : queue->second.size() - queue->second.failed_count();
     const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
     meters_[{id.first, destination}].on_progress(
-        destination, {1, count - std::min(count, slots), awaiting}, relay_.now(),
-        relay_.node().timing.request_timeout, work.admission);
+        destination,
+        {1, count - std::min(count, slots), awaiting, relay_.now() - active_.at(id).fetched_at},
+        relay_.now(), relay_.node().timing.request_timeout, work.admission);
   });
 }
 

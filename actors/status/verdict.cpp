@@ -488,8 +488,8 @@ void add_failed_requests(const cluster_health& health, std::vector<finding>& fou
          fmt::format("a request to {} through {} has just {}: {}", first.getName().cStr(),
                      node.name, first.getLacksRoom() ? "been refused" : "failed",
                      first.getError().cStr()),
-         first.getLacksRoom() ? "reduce the load, delete records or add nodes; `pending list` "
-                                "shows a runaway chain of messages"
+         first.getLacksRoom() ? "reduce the load; `pending list` shows whether messages or "
+                                "effects queue up, and for which receiver"
                               : "check the disks, the network and the load of the nodes"});
   }
 }

@@ -45,6 +45,16 @@ TEST_F(BacklogMeter, LimitsEveryTypeThatAwaitsTheQueue) {
   EXPECT_TRUE(admits("cart"));
 }
 
+// Sixteen attempts of 4 s start within 800 ms, and so nothing ends during the next 3.2 s.
+TEST_F(BacklogMeter, KeepsTheLimitBetweenTheBurstsOfSlowAttempts) {
+  for (int burst = 0; burst < 10; ++burst) {
+    now += 3200ms;
+    EXPECT_TRUE(burst < 3 || !admits()) << "before burst " << burst;
+    for (int slot = 0; slot < 16; ++slot)
+      meter.on_progress("bank", {1, 200, "order", 4s}, now += 50ms, 5s, admission);
+  }
+}
+
 TEST_F(BacklogMeter, EndsTheOverloadWhenTheProgressStops) {
   serve(1s, 100);
   now += 1s;

@@ -215,7 +215,6 @@ std::string read_domain(const toml_reader& from, const char* key) {
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
-  constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
   std::vector<std::string> keys{"priority", "memory_max", "zone", "host", "weight", "http_threads"};
   if (out.is_received || uses_virtual_addresses(out)) keys.emplace_back("interface");
   node_validator checks{out.insecure, schema.public_frontend_keys};

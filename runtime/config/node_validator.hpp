@@ -16,6 +16,9 @@
 
 namespace understudy {
 
+/// The smallest memory limit of a process. Below it, the headroom leaves no room for records.
+inline constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
+
 /// Returns true if `name` has 1 to 63 characters from a-z, 0-9 and '-'.
 bool is_valid_node_name(std::string_view name);
 

@@ -14,6 +14,7 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/command_line.hpp"
+#include "runtime/config/node_validator.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/live/cores.hpp"
 #include "runtime/live/live_node.hpp"
@@ -149,6 +150,13 @@ class app_assembly final : public node_assembly {
 
     const auto limit = node_memory_limit(local_.memory_max, available_memory(), sharing_nodes()) /
                        options_.processes;
+    if (options_.processes > 1 && limit < memory_max_bytes_min)
+      return failure{
+          errc::invalid_config,
+          fmt::format("each of the {} processes would get {} of memory, but needs {}; raise "
+                      "memory_max or the container's limit, or use fewer processes",
+                      options_.processes, mebibytes_text(limit),
+                      mebibytes_text(memory_max_bytes_min))};
     if (auto fits = check_replicas_fit(limit); !fits) return fits;
     options.memory = std::make_shared<memory_limit>(
         local_.name,

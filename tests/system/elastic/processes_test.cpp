@@ -25,12 +25,12 @@ struct Processes : testing::Test {
   const std::string ip = "127." + std::to_string(100 + (getpid() >> 16)) + "." +
                          std::to_string(getpid() >> 8 & 255) + "." + std::to_string(getpid() & 255);
 
-  void write_file(int port) const {
+  void write_file(int port, const std::string& memory_max = "1GiB") const {
     std::ofstream{file} << "[cluster]\nname = \"cores\"\nprofile = \"lan\"\n"
                         << "[service.kv]\npartitions = 4\n[[node]]\nname = \"a\"\n"
                         << "address = \"" << ip << ":" << port << "\"\nadmin = \"" << ip
                         << ":8110\"\ndata = \"" << directory.path() << "/a\"\n"
-                        << "memory_max = \"1GiB\"\n";
+                        << "memory_max = \"" << memory_max << "\"\n";
   }
 
   static program_ptr start(std::vector<std::string> arguments) {
@@ -106,6 +106,13 @@ TEST_F(Processes, KeepRunningWithoutAProcessWhoseNodeWasRemoved) {
   EXPECT_THAT(call("a", R"("SET","k","v")"), testing::HasSubstr("\"ok\""));
   a->signal(SIGTERM);
   EXPECT_EQ(a->wait(), 0);
+}
+
+TEST_F(Processes, DoNotStartIfTheirShareOfTheMemoryHoldsNoRecords) {
+  write_file(7110, "128MiB");
+  const auto failed = ::test::run(KV_PROGRAM, {"run", "-c", file, "-n", "a", "--processes", "2"});
+  EXPECT_NE(failed.code, 0);
+  EXPECT_THAT(failed.output, testing::HasSubstr("each of the 2 processes would get 64 MiB"));
 }
 
 TEST_F(Processes, StartNothingIfAPortIsOutOfRange) {

@@ -315,6 +315,8 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
       ->excludes("--best-effort");
   save->add_flag("--unfreeze", cli.backup.unfreeze, "Let a frozen cluster continue; take no backup")
       ->excludes("--to", "--node", "--best-effort", "--freeze");
+  require(save, "--to is required",
+          [&options = cli.backup] { return options.unfreeze || !options.to.empty(); });
   save->footer(
       "The backup holds every write that was acknowledged before the command started. Without\n"
       "--freeze, clients are not paused. An existing file is replaced only by a complete backup.");

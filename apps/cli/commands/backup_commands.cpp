@@ -190,7 +190,6 @@ int unfreeze(const cluster_config& config) {
 
 int run_backup_command(const cluster_config& config, const backup_command_options& options) {
   if (options.unfreeze) return unfreeze(config);
-  if (options.to.empty()) return usage_error("--to is required");
   if (!options.node.empty() && admin_nodes(config, options.node).empty())
     return usage_error("--node: there is no node " + options.node + " with an admin address");
   backup_target target;

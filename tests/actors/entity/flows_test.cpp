@@ -236,7 +236,8 @@ TEST_F(OpenRequest, IsFoundByARetryWithoutTheReplyCache) {
       call<Ask>({.entity = "desk", .key = "k", .resume = first.getId().cStr()}).isMissing());
   call<Reset>({"desk", "k"});
   relay();
-  EXPECT_EQ(records_.size(), names(section::serial).size()) << "nothing else remains";
+  EXPECT_EQ(names(section::log).size(), 1u) << "one for each node";
+  EXPECT_EQ(records_.size(), names(section::serial).size() + 1) << "nothing else remains";
 }
 
 TEST_F(OpenRequest, BelongsToItsCaller) {

@@ -118,8 +118,9 @@ TEST_F(AdminApi, RejectsReplicationOptionsForAnUnreplicatedService) {
       400);
   const http_headers traced{
       {"traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}};
-  EXPECT_EQ(send_request({"POST", "/api/v1/services/things/Everything", "{}", {}, traced}).status,
-            200);
+  const auto response =
+      send_request({"POST", "/api/v1/services/things/Everything", R"({"text":"x"})", {}, traced});
+  EXPECT_EQ(response.status, 200) << response.body;
   server.reset();
 }
 
@@ -212,7 +213,7 @@ TEST_F(AdminApi, DistinguishesRejectedFromUnknownOutcomes) {
   auto rejected = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(rejected.status, 503);
   EXPECT_EQ(rejected.body,
-            "{\"outcome\":\"rejected\",\"reason\":\"diskFull\",\"text\":\"no space left\"}");
+            R"({"outcome":"rejected","reason":"diskFull","text":"no space left","code":""})");
   script->reason = understudy::message::Reason::FAILED;
   EXPECT_EQ(post("things/Everything", R"({"text":"x"})").status, 422)
       << "rejected by the service's handler";

@@ -48,7 +48,7 @@ TEST_F(PartitionFiles, PersistPartitionCount) {
   EXPECT_EQ(partition_count_error(16),
             "the data directory holds kv in 8 partitions, and the configuration has 16: the number "
             "never changes; set service.kv.partitions = 8, or start with empty data directories "
-            "on all nodes");
+            "on all nodes; `restore` can load a backup into a multiple of its partitions");
   EXPECT_NE(partition_count_error(1), "");
   EXPECT_EQ(partition_count_error(8), "");
 }

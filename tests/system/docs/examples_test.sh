@@ -37,6 +37,8 @@ awk '
 # package test builds apps/starter.
 sort -u "$work/quoted" | grep -v '^apps/starter/' | while read -r file; do
   cp --parents "$file" "$work"
+  # Several files have a main function.
+  sed -i "s/^int main(/int main_of_$(printf %s "$file" | tr -c 'a-z0-9' _)(/" "$work/$file"
   echo "#include \"$file\""
 done >"$work/all.cpp"
 cd "$work"

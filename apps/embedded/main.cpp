@@ -62,7 +62,8 @@ int on_webhook(us::embedded_node& node, const std::string& body) {
 
 /// Passes a request to the node. A login proxy in front of this server sets X-Forwarded-User.
 void on_api(us::embedded_node& node, const httplib::Request& in, httplib::Response& out) {
-  const us::principal user{in.get_header_value("X-Forwarded-User")};
+  std::optional<us::principal> user;  // Stays empty for a visitor.
+  if (in.has_header("X-Forwarded-User")) user = {in.get_header_value("X-Forwarded-User")};
   const auto exchange =
       node.serve({in.method, in.target, {in.headers.begin(), in.headers.end()}, in.body}, user);
   const auto response = exchange.wait();
@@ -71,7 +72,8 @@ void on_api(us::embedded_node& node, const httplib::Request& in, httplib::Respon
   if (!response.is_stream) return out.set_content(response.body, response.content_type);
   out.set_chunked_content_provider(response.content_type, [exchange](auto, auto& sink) {
     const auto events = exchange.read_events();
-    return !events.empty() && sink.write(events.data(), events.size());
+    if (events.empty()) sink.done();
+    return events.empty() || sink.write(events.data(), events.size());
   });
 }
 

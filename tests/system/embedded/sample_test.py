@@ -56,6 +56,7 @@ with Cluster(sys.argv[1], 'profile = "lan"\n[service.payments]\nreplication = "l
     pay("cb", 3, "bob")
     wait_for("the balance", lambda: send("b", ANN + "Balance") == (200, '{"cents":20,"count":2}'))
     assert send("b", ANN + "Balance", user="bob")[0] == 403
+    assert urllib.request.urlopen(f"http://127.0.0.1:{PORTS['b']}/api/v1/openapi.json").status == 200  # A visitor.
     assert send("b", ANN + "Credit", b'{"cents":10}')[0] == 404
     status, text = send("c", ANN + "Spend", b'{"cents":21}')
     assert (status, json.loads(text)["code"]) == (422, "low_balance")

@@ -6,22 +6,17 @@ function(sources_in result)
 endfunction()
 
 # The patterns, and the parts that they share. This code reaches the outside only through ports.
-sources_in(actor_sources active_passive client dns entity health leader_follower leader_leader leaderless multi_writer
+sources_in(actor_sources active_passive client entity health leader_follower leader_leader leaderless multi_writer
            replica router singleton stateless)
-if(NOT UNDERSTUDY_DNS)
-  list(FILTER actor_sources EXCLUDE REGEX "/actors/dns/")
-endif()
 understudy_library(actors SOURCES ${actor_sources} LINK understudy::runtime understudy::crdt)
 
 # The assembly of a node, and the subsystems that every node runs beside its services.
 understudy_schemas(TARGET us_node_schemas
-                   FILES backup/backup.capnp http/api.capnp http/operator_api.capnp status/cluster_status.capnp
-                         status/dashboard/node_report.capnp status/otlp.capnp)
+                   FILES backup/backup.capnp http/api.capnp status/cluster_status.capnp
+                         status/dashboard/node_report.capnp status/entities/operator_api.capnp status/otlp.capnp)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 sources_in(node_sources backup cluster http node partitions status)
-if(NOT UNDERSTUDY_DNS)
-  list(FILTER node_sources EXCLUDE REGEX "/actors/node/zone_server")
-endif()
+list(FILTER node_sources EXCLUDE REGEX "/actors/node/zone_server")
 understudy_library(node SOURCES ${node_sources}
                    LINK understudy::actors understudy::live us_node_schemas)
 if(UNDERSTUDY_ROCKSDB)
@@ -47,5 +42,12 @@ endif()
 file(GLOB web_files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS status/dashboard/web/*)
 understudy_embed(TARGET us_node FUNCTION understudy::embedded_web_file FILES ${web_files} ${UNDERSTUDY_CHART_JS})
 target_compile_definitions(us_node PRIVATE UNDERSTUDY_CHART_JS="${UNDERSTUDY_CHART_JS}")
+
+# The DNS server of <understudy/dns.hpp>. Few programs need it, so the others neither compile it nor link ldns.
+if(UNDERSTUDY_DNS)
+  sources_in(dns_sources dns ${PROJECT_SOURCE_DIR}/runtime/dns ${PROJECT_SOURCE_DIR}/runtime/net/dns)
+  understudy_library(dns SOURCES node/zone_server.cpp ${dns_sources} LINK understudy::actors understudy::live
+                     LINK_PRIVATE understudy::ldns understudy::xxhash)
+endif()
 
 add_subdirectory(testkit)

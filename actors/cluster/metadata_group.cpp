@@ -9,23 +9,6 @@ namespace understudy::metadata {
 
 namespace {
 
-/// Lowers the severity of events to `debug`, and passes all records to another sink.
-class quiet_sink final : public log_sink {
- public:
-  explicit quiet_sink(std::shared_ptr<log_sink> next) : next_(std::move(next)) {}
-
-  void write(severity level, std::string_view text,
-             std::initializer_list<log_field> fields) override {
-    if (level == severity::event)
-      next_->write(severity::debug, "metadata_group", {{"event", std::string{text}}});
-    else
-      next_->write(level, text, fields);
-  }
-
- private:
-  std::shared_ptr<log_sink> next_;
-};
-
 using metadata_record = record<message::ClusterMetadata>;
 
 void read_metadata(metadata_record& stored, message::ReadMetadata::Reader,
@@ -59,17 +42,6 @@ service make_service() {
   made.on<message::ReadMetadata, message::ClusterMetadata>(only_key, &read_metadata);
   made.on<message::WriteMetadata, message::ClusterMetadata>(only_key, &write_metadata);
   return made;
-}
-
-node_ptr replica_context(const node_context& node) {
-  auto context = std::make_shared<node_context>(node);
-  context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
-  context->metrics = std::make_shared<metrics>();
-  context->memory = nullptr;
-  context->disk_space = nullptr;
-  context->move_budget = nullptr;
-  context->telemetry = nullptr;
-  return context;
 }
 
 status publish_first_view(const node_context& node, const cluster_config& config,

@@ -12,12 +12,6 @@ namespace understudy::metadata {
 
 service make_service();
 
-/// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
-/// the limits on memory, disk and moves, so that a full cluster can grow. Its metrics are not
-/// exported, and its events have the level `debug`, because they would duplicate the events of the
-/// application's services.
-node_ptr replica_context(const node_context& node);
-
 /// Makes the committed view in the data directory the view of `node`. Without a stored view,
 /// publishes a view that is built from `config` and the encoded catalog `schemas`. Blocks.
 /// Errors: corrupted, newer_format, disk errors.

@@ -10,7 +10,7 @@
 /// waited, or when the progress stops. In between, the allowances steer the wait to half of the
 /// bound: the queue then neither runs empty nor delays the accepted flows much.
 
-#include "runtime/entity/flow_admission.hpp"
+#include "runtime/entity/flows/flow_admission.hpp"
 
 #include <algorithm>
 #include <cstdint>

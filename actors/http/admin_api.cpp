@@ -1,7 +1,5 @@
 #include "actors/http/admin_api.hpp"
 
-#include <understudy/version.hpp>
-
 #include "actors/active_passive/roles.hpp"
 #include "actors/entity/crash_reporter.hpp"
 #include "actors/http/admin_responses.hpp"
@@ -172,15 +170,6 @@ std::vector<route> work_routes() {
 }
 
 }  // namespace
-
-static_assert(version_string == UNDERSTUDY_VERSION && version_major == UNDERSTUDY_VERSION_MAJOR &&
-                  version_minor == UNDERSTUDY_VERSION_MINOR &&
-                  version_patch == UNDERSTUDY_VERSION_PATCH,
-              "<understudy/version.hpp> must match project(VERSION) in CMakeLists.txt");
-
-std::string_view version() {
-  return version_string;
-}
 
 admin_api::admin_api(node_ptr node, std::vector<service> services,
                      std::vector<service_config> service_configs, status_extension extension,

@@ -97,7 +97,4 @@ class admin_api {
   mutable cluster_api cluster_;
 };
 
-/// Returns the version of Understudy.
-std::string_view version();
-
 }  // namespace understudy

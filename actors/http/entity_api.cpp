@@ -3,7 +3,7 @@
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
 #include "actors/http/admin_responses.hpp"
-#include "actors/http/entity_reports.hpp"
+#include "actors/status/entities/entity_reports.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/view_codec.hpp"

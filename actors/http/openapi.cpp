@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "actors/http/api.capnp.h"
-#include "actors/http/operator_api.capnp.h"
+#include "actors/status/entities/operator_api.capnp.h"
 #include "messages/http.capnp.h"
 
 namespace understudy {

@@ -2,7 +2,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/http/admin_responses.hpp"
-#include "actors/http/entity_reports.hpp"
+#include "actors/status/entities/entity_reports.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"

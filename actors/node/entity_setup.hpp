@@ -14,8 +14,4 @@ void validate_entities(const app& application, const cluster_config& config);
 /// have the built-in requests, and its commit hook also feeds the work indexes and the watch hub.
 app attach_entities(const app& application, const cluster_config& config, const node_context& node);
 
-/// Adds the outboxes and the parked tasks of `node` to `status`. Thread-safe.
-void add_entity_status(const node_context& node, message::NodeStatus::Builder status,
-                       bool per_partition);
-
 }  // namespace understudy

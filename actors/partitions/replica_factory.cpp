@@ -1,6 +1,5 @@
 #include "actors/partitions/replica_factory.hpp"
 
-#include "actors/cluster/metadata_group.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
@@ -45,6 +44,38 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
   return made;
 }
 
+/// Lowers the severity of events to `debug`, and passes all records to another sink.
+class quiet_sink final : public log_sink {
+ public:
+  explicit quiet_sink(std::shared_ptr<log_sink> next) : next_(std::move(next)) {}
+
+  void write(severity level, std::string_view text,
+             std::initializer_list<log_field> fields) override {
+    if (level == severity::event)
+      next_->write(severity::debug, "metadata_group", {{"event", std::string{text}}});
+    else
+      next_->write(level, text, fields);
+  }
+
+ private:
+  std::shared_ptr<log_sink> next_;
+};
+
+/// Returns the context for the replica of the metadata group on `node`. The replica is exempt from
+/// the limits on memory, disk and moves, so that a full cluster can grow. Its metrics are not
+/// exported, and its events have the level `debug`, because they would duplicate the events of the
+/// application's services.
+node_ptr metadata_context(const node_context& node) {
+  auto context = std::make_shared<node_context>(node);
+  context->ports.log = std::make_shared<quiet_sink>(node.ports.log);
+  context->metrics = std::make_shared<metrics>();
+  context->memory = nullptr;
+  context->disk_space = nullptr;
+  context->move_budget = nullptr;
+  context->telemetry = nullptr;
+  return context;
+}
+
 /// Spawns the replica of the metadata group, whose log stays small and has no commit hook.
 caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context& node,
                                   raft::group made) {
@@ -55,7 +86,7 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
   // default.
   made.acknowledge.in_sync_lag =
       std::max<duration>(made.acknowledge.in_sync_lag, 4 * node.timing.leader_heartbeat);
-  return raft::spawn_replica(system, metadata::replica_context(node), std::move(made));
+  return raft::spawn_replica(system, metadata_context(node), std::move(made));
 }
 
 multi_writer::group make_multi_writer_group(const cluster_view& view,

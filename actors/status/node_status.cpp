@@ -1,7 +1,8 @@
 #include "actors/status/node_status.hpp"
 
-#include "actors/http/admin_api.hpp"
-#include "actors/node/entity_setup.hpp"
+#include <understudy/version.hpp>
+
+#include "actors/status/entities/entity_status.hpp"
 #include "actors/status/partition_status.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/cluster/node_settings.hpp"
@@ -18,6 +19,11 @@ namespace understudy {
 namespace {
 
 using std::chrono::milliseconds;
+
+static_assert(version_string == UNDERSTUDY_VERSION && version_major == UNDERSTUDY_VERSION_MAJOR &&
+                  version_minor == UNDERSTUDY_VERSION_MINOR &&
+                  version_patch == UNDERSTUDY_VERSION_PATCH,
+              "<understudy/version.hpp> must match project(VERSION) in CMakeLists.txt");
 
 std::string dial_error_of(const node_context& node, node_id other) {
   return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
@@ -134,7 +140,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
                       bool per_partition) {
   status.setNode(node.name);
   status.setCluster(node.cluster);
-  status.setVersion(std::string{version()});
+  status.setVersion(std::string{version_string});
   if (const auto id = node.identity->id(); !id.is_none())
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(

@@ -9,13 +9,13 @@
 #include "actors/status/dashboard/dashboard_actor.hpp"
 #include "apps/cli/host/node_assembly.hpp"
 #include "apps/guard/commands.hpp"
+#include "apps/guard/datagram_network.hpp"
 #include "apps/guard/hook_runner.hpp"
+#include "apps/guard/key_exchange.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
-#include "runtime/net/datagrams/datagram_network.hpp"
-#include "runtime/net/datagrams/key_exchange.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>

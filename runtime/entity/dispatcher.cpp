@@ -1,6 +1,6 @@
 #include "runtime/entity/dispatcher.hpp"
 
-#include "runtime/entity/awaited_sends.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"

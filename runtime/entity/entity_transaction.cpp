@@ -1,6 +1,6 @@
 #include "runtime/entity/entity_transaction.hpp"
 
-#include "runtime/entity/awaited_sends.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"

@@ -1,7 +1,7 @@
 #include "runtime/entity/inspection.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/service/key_scan.hpp"

@@ -1,7 +1,7 @@
 #include "runtime/entity/jobs.hpp"
 
-#include "runtime/entity/awaited_sends.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/key_scan.hpp"
 #include "runtime/service/record_kinds.hpp"

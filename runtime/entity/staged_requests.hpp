@@ -3,7 +3,7 @@
 /// cancellation. Its record is then replaced by an answer to the entity that has sent it, or by a
 /// kept reply that the client can fetch.
 
-#include "runtime/entity/step_runner.hpp"
+#include "runtime/entity/flows/step_runner.hpp"
 
 #include <map>
 

@@ -1,7 +1,7 @@
 #include "runtime/entity/work_index.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/key_hash.hpp"

@@ -10,8 +10,8 @@
 /// The index says where to look, and each request of the relay checks the records again. Only the
 /// recent messages of a leader are taken as they are; see work_index::next_messages(). Thread-safe.
 
-#include "runtime/entity/flow_admission.hpp"
-#include "runtime/entity/flow_tally.hpp"
+#include "runtime/entity/flows/flow_admission.hpp"
+#include "runtime/entity/flows/flow_tally.hpp"
 #include "runtime/entity/work_tally.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/record_kinds.hpp"

@@ -1,6 +1,6 @@
 #include "runtime/entity/work_spans.hpp"
 
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 
 #include <fmt/format.h>
 

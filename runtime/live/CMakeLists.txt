@@ -1,11 +1,8 @@
 find_package(CURL 7.87 REQUIRED)  # Only for the headers: curl_transport.cpp loads the library at run time.
 file(GLOB_RECURSE live_sources CONFIGURE_DEPENDS *.cpp ${PROJECT_SOURCE_DIR}/runtime/net/*.cpp
      ${PROJECT_SOURCE_DIR}/runtime/posix/*.cpp)
-list(FILTER live_sources EXCLUDE REGEX "/runtime/net/client/")
+list(FILTER live_sources EXCLUDE REGEX "/runtime/net/(client|dns)/")
 list(REMOVE_ITEM live_sources ${core_sources})
-if(NOT UNDERSTUDY_DNS)
-  list(FILTER live_sources EXCLUDE REGEX "/runtime/net/dns/")
-endif()
 if(NOT UNDERSTUDY_VIRTUAL_ADDRESSES)
   list(FILTER live_sources EXCLUDE REGEX "/runtime/live/addresses/")
 endif()

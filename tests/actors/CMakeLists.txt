@@ -11,7 +11,7 @@ understudy_test(active_passive_test LABEL sim FOLDER active_passive SOURCES ../s
 understudy_test(client_test LABEL unit FOLDER client LINK understudy::actors understudy::manual_node)
 understudy_test(cluster_test LABEL sim FOLDER cluster LINK ${simulated} courier_schemas upgrade_schemas COST 25)
 understudy_test(repair_test LABEL sim FOLDER cluster/repair LINK understudy::testkit courier_schemas COST 30)
-understudy_test(health_table_test LABEL unit FOLDER dns LINK understudy::actors)
+understudy_test(health_table_test LABEL unit FOLDER dns LINK understudy::dns)
 understudy_test(entity_test LABEL sim FOLDER entity LINK ${simulated} courier_schemas flows_schemas COST 30)
 understudy_test(health_test LABEL unit FOLDER health LINK understudy::actors understudy::manual_node)
 understudy_test(http_test LABEL unit FOLDER http LINK understudy::app understudy::processes runtime_test_schemas

@@ -2,7 +2,7 @@ understudy_test(auction_test LABEL sim FOLDER auction LINK understudy::testkit a
 understudy_test(balance_test LABEL unit FOLDER balance LINK understudy::balance_parts)
 understudy_test(cli_test LABEL unit FOLDER cli LINK understudy::app understudy::processes runtime_test_schemas)
 understudy_test(counter_test LABEL sim FOLDER counter LINK understudy::testkit counter_schemas)
-understudy_test(guard_test LABEL unit FOLDER guard LINK understudy::guard_parts)
+understudy_test(guard_test LABEL unit FOLDER guard SOURCES ../runtime/live/live_cluster.cpp LINK understudy::guard_parts)
 understudy_test(kv_test LABEL sim FOLDER kv LINK understudy::kv_service understudy::testkit)
 # The comparison with a real redis-server is skipped if redis-server is not installed.
 understudy_test(kv_frontend_test LABEL unit FOLDER kv/frontend LINK understudy::kv_frontend understudy::app ${HIREDIS_LIBRARY}

@@ -22,6 +22,14 @@ constexpr std::array<std::string_view, 8> node_folders{
     "actors/backup", "actors/cluster",    "actors/http",   "actors/include",
     "actors/node",   "actors/partitions", "actors/status", "actors/testkit"};
 
+/// The folders of actors/ in order. A file includes only its own folder and those before it. The
+/// public headers are outside the order, because several folders implement them.
+constexpr std::array<std::string_view, 20> actors_order{
+    "replica",       "health",     "client",    "multi_writer", "leader_follower",
+    "leader_leader", "leaderless", "stateless", "router",       "active_passive",
+    "singleton",     "dns",        "entity",    "partitions",   "cluster",
+    "backup",        "status",     "http",      "node",         "testkit"};
+
 /// The folders of runtime/ in order. A file includes only its own folder and those before it. ""
 /// stands for the files directly in runtime/.
 constexpr std::array<std::string_view, 21> runtime_order{
@@ -65,6 +73,17 @@ std::ptrdiff_t runtime_rank_of(std::string_view path) {
   const auto found = std::ranges::find(runtime_order, folder);
   EXPECT_NE(found, runtime_order.end()) << path << ": add its folder to runtime_order";
   return found - runtime_order.begin();
+}
+
+bool has_actors_rank(std::string_view path) {
+  return folder_of(path, 2).starts_with("actors/") && !is_public_header(path);
+}
+
+std::ptrdiff_t actors_rank_of(std::string_view path) {
+  const auto found = std::ranges::find(
+      actors_order, folder_of(path, 2).substr(std::string_view{"actors/"}.size()));
+  EXPECT_NE(found, actors_order.end()) << path << ": add its folder to actors_order";
+  return found - actors_order.begin();
 }
 
 std::ptrdiff_t layer_of(std::string_view path) {
@@ -139,6 +158,16 @@ TEST(Includes, FollowTheOrderOfTheRuntimeFolders) {
       "a folder of runtime/ includes only the folders before it in runtime_order");
 }
 
+TEST(Includes, FollowTheOrderOfTheActorsFolders) {
+  expect_includes(
+      "actors/",
+      [](auto& file, std::string_view include) {
+        return !has_actors_rank(file.path) || !has_actors_rank(include) ||
+               actors_rank_of(include) <= actors_rank_of(file.path);
+      },
+      "a folder of actors/ includes only the folders before it in actors_order");
+}
+
 TEST(Includes, KeepActorsIndependentOfPortImplementations) {
   expect_includes(
       "actors/",
@@ -167,15 +196,6 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
                may_depend_on(file.path, include);
       },
       "patterns do not build on each other");
-}
-
-TEST(Includes, KeepPatternsIndependentOfNodeAssembly) {
-  expect_includes(
-      "actors/",
-      [](auto& file, std::string_view include) {
-        return !is_pattern(file.path) || !assembles_nodes(include) || is_public_header(include);
-      },
-      "actors/node starts patterns, not the other way");
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {

@@ -6,7 +6,7 @@
 /// speaks UDP and TCP (RFC 1035, RFC 7766).
 ///
 /// apps/balance is a complete example, and docs/patterns/dns.md describes the behaviour. Link with
-/// `understudy::app`.
+/// `understudy::app` and `understudy::dns`.
 
 #ifdef UNDERSTUDY_WITHOUT_DNS
 #error "<understudy/dns.hpp> needs Understudy to be built with UNDERSTUDY_DNS=ON"

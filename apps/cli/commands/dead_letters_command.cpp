@@ -3,7 +3,7 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"
 
@@ -11,7 +11,7 @@
 
 #include <algorithm>
 
-#include "actors/http/operator_api.capnp.h"
+#include "actors/status/entities/operator_api.capnp.h"
 
 namespace understudy {
 

@@ -1,5 +1,7 @@
 // Tests a node's HTTP admin API against a fake replica: status, health and readiness probes,
 // metrics and leadership transfers.
+#include <understudy/version.hpp>
+
 #include "tests/actors/http/admin_fixture.hpp"
 
 namespace understudy::test {
@@ -29,7 +31,7 @@ TEST_F(AdminApi, ReturnsStatusInTheDocumentedFormat) {
       "\"incomplete\":false,\"electing\":false,\"cannot_commit\":false,\"quorum_lost\":false,"
       "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0}],"
       "\"version\":\"" +
-          std::string{understudy::version()} + "\"");
+          std::string{version_string} + "\"");
 }
 
 TEST_F(AdminApi, ReportsUnknownRoleForAnUnresponsiveReplica) {

@@ -1,7 +1,7 @@
-#include "actors/http/entity_reports.hpp"
+#include "actors/status/entities/entity_reports.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>

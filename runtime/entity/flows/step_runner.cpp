@@ -1,4 +1,4 @@
-#include "runtime/entity/step_runner.hpp"
+#include "runtime/entity/flows/step_runner.hpp"
 
 #include <understudy/steps.hpp>
 

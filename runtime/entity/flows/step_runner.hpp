@@ -11,7 +11,7 @@
 /// started a child flow, and that a timer fails the step. If the refund started at once, the child
 /// could refuse the cancellation and ship, and the shop would lose the money.
 
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/entity/outbox.hpp"
 
 #include <string>

@@ -1,4 +1,4 @@
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 
 namespace understudy::entities {
 

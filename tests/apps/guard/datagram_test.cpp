@@ -1,6 +1,6 @@
 // Tests heartbeats over UDP between two nodes in this process. Datagrams from another cluster or
 // from an unknown address must be rejected.
-#include "runtime/net/datagrams/datagram_network.hpp"
+#include "apps/guard/datagram_network.hpp"
 #include "runtime/net/free_ports.hpp"
 #include "tests/runtime/live/live_cluster.hpp"
 

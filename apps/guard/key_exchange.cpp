@@ -1,4 +1,4 @@
-#include "runtime/net/datagrams/key_exchange.hpp"
+#include "apps/guard/key_exchange.hpp"
 
 #include "runtime/net/links/dialer.hpp"
 #include "runtime/net/tls/certificate_store.hpp"

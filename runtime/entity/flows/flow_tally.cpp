@@ -1,6 +1,6 @@
-#include "runtime/entity/flow_tally.hpp"
+#include "runtime/entity/flows/flow_tally.hpp"
 
-#include "runtime/entity/flow_record.hpp"
+#include "runtime/entity/flows/flow_record.hpp"
 
 namespace understudy::entities {
 

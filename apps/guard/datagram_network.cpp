@@ -1,8 +1,8 @@
-#include "runtime/net/datagrams/datagram_network.hpp"
+#include "apps/guard/datagram_network.hpp"
 
 #include <understudy/actor.hpp>
 
-#include "runtime/net/datagrams/key_exchange.hpp"
+#include "apps/guard/key_exchange.hpp"
 #include "runtime/net/links/link_hello.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "runtime/entity/awaited_sends.hpp"
+#include "runtime/entity/flows/awaited_sends.hpp"
 
 #include "runtime/storage/state/key_hash.hpp"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "actors/http/operator_api.capnp.h"
+#include "actors/status/entities/operator_api.capnp.h"
 #include "messages/inspection.capnp.h"
 
 namespace understudy {

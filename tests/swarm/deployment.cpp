@@ -72,6 +72,10 @@ deployment::deployment(const scenario& plan)
   addresses.attach(world_);
   add_checks();
   for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
+  for (const auto& [name, table] : plan.own_tables) {
+    machines.at(name).file.nodes.at(name) = table;
+    machines.at(name).has_changed_file = true;
+  }
   for (const auto& [name, slowdown] : plan.disk_slowdowns)
     world_.node(name).disk().set_slowdown(slowdown);
   if (plan.distance > 0s) world_.network().set_delay(plan.distance / 10, plan.distance);

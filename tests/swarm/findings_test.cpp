@@ -106,6 +106,18 @@ TEST(Findings, NodesThatAFileGainsBeforeTheFirstViewBecomeMembers) {
   }
 }
 
+TEST(Findings, FilesThatDifferInANodesPlacementStartOneMetadataGroup) {
+  for (const auto* nodes : {"ab", "abcde"})
+    for (const auto& [key, value] :
+         cluster_file::table{{"weight", "1000"}, {"zone", "'x'"}, {"host", "'a'"}}) {
+      auto plan = plan_for(nodes, {{"service.kv", {}}});
+      plan.work = {"kv_tallies"};
+      plan.own_tables = plan.file.nodes;
+      plan.own_tables["b"][key] = plan.own_tables.rbegin()->second[key] = value;
+      expect_no_finding(plan, 1);
+    }
+}
+
 TEST(Findings, AServiceThatAnUpgradeAddsStartsOnlyOnItsAssignedNodes) {
   auto plan = plan_for("ab", {{"service.kv", {}}});
   for (auto& each : plan.file.nodes) each.second["host"] = "'h1'";

@@ -1,5 +1,6 @@
 #include "tests/swarm/probes.hpp"
 
+#include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/memory_account.hpp"
 #include "tests/swarm/workload.hpp"
@@ -173,6 +174,18 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
   return problem.empty() ? "" : "the verdict is healthy, but " + problem;
 }
 
+/// Counts the jobs that must end by themselves, such as fan-outs. The status does not count jobs.
+/// The other jobs only remember an operator's command for a day.
+std::size_t count_jobs(const entities::hosted_service& service) {
+  std::size_t count = 0;
+  for (std::uint32_t i = 0; i < service.partitions; ++i)
+    for (const auto& name : service.index.with(
+             i, [](const auto& work) { return work.timers.due(INT64_MAX, SIZE_MAX); }))
+      for (const auto* kind : {"table/", "cancel/", "close/", "resume/"})
+        count += name.starts_with(entities::scheduled_name(entities::section::job, kind));
+  return count;
+}
+
 }  // namespace
 
 std::string find_failing_request(deployment& cluster) {
@@ -195,9 +208,9 @@ std::string find_background_work(deployment& cluster) {
     for (const auto& each : cluster.world().node(name).context()->entity_host->services()) {
       const auto total = each.index.status();
       if (total.is_rebuilding) return name + " is still indexing the records of " + each.name();
-      if (total.messages + total.timers > 0)
-        found += fmt::format("{} on {} holds {} messages and {} timers {}; ", each.name(), name,
-                             total.messages, total.timers, total.blocked);
+      if (const auto jobs = count_jobs(each); total.messages + total.timers + jobs > 0)
+        found += fmt::format("{} on {} holds {} messages, {} timers and {} jobs {}; ", each.name(),
+                             name, total.messages, total.timers, jobs, total.blocked);
     }
   return found;
 }

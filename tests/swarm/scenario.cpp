@@ -77,6 +77,17 @@ void draw_multiplication(scenario& plan, const cluster_config& config, choices& 
   }
 }
 
+/// Acts like an operator who sets a node's zone, host or weight only in the file of that node.
+void draw_own_tables(scenario& plan, choices& draw) {
+  for (const auto& [name, listed] : plan.file.nodes) {
+    auto file = plan.file;
+    choices own{draw.stream(name + ".own_table").next()};
+    draw_node(file, own, name);
+    if (file.nodes.at(name) != listed && draw.on(name + ".own_table", 1))
+      plan.own_tables[name] = file.nodes.at(name);
+  }
+}
+
 }  // namespace
 
 scenario draw_scenario(choices& draw) {
@@ -84,6 +95,7 @@ scenario draw_scenario(choices& draw) {
   plan.seed = draw.seed();
   plan.file = draw_cluster_file(draw);
   const auto config = *plan.file.parse();
+  if (draw.on("own_tables", 0.2)) draw_own_tables(plan, draw);
   plan.has_tight_limits = draw.on("tight_limits", 0.3);
   plan.forgets_keys = draw.on("forgets_keys", 0.2);
   plan.starts_early = draw.on("starts_early", 0.2);
@@ -118,7 +130,9 @@ scenario draw_scenario(choices& draw) {
 
 std::string to_string(const scenario& plan) {
   std::string text;
-  for (const auto* tables : {&plan.file.shared, &plan.file.nodes}) {
+  for (const auto* tables : {&plan.file.shared, &plan.file.nodes, &plan.own_tables}) {
+    if (tables->empty()) continue;
+    if (tables == &plan.own_tables) text += "in their own files: ";
     for (const auto& [name, keys] : *tables) {
       text += "[" + name + "] ";
       for (const auto& [key, value] : keys)

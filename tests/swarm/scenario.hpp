@@ -28,6 +28,8 @@ struct planned_command {
 struct scenario {
   std::uint64_t seed = 0;
   cluster_file file;
+  /// The `[[node]]` tables that only the node's own file has, in place of those in `file`.
+  std::map<std::string, cluster_file::table> own_tables;
   /// Shrinks Raft's windows, which have no key, so that a short run fills them.
   bool has_tight_limits = false;
   /// Leaves each Raft group room for about ten idempotency keys, fewer than any setting allows.

@@ -10,6 +10,7 @@
 
 #include <capnp/dynamic.h>
 
+#include <deque>
 #include <map>
 
 #include "messages/entity.capnp.h"
@@ -321,8 +322,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::string service_;
   caf::actor gateway_;
   std::vector<execute_request> requests_;
-  std::vector<call> calls_;      ///< One element per request, in the same order.
-  std::vector<call> completed_;  ///< The calls whose outcome waits for send_completed().
+  std::deque<call> calls_;      ///< One element per request, in the same order.
+  std::deque<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };
 
 std::weak_ptr<call_batcher::batch>& call_batcher::open_batch(

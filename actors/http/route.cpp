@@ -186,6 +186,7 @@ std::uint64_t routed_request::number(const char* parameter, std::uint64_t fallba
 void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,
                  const http_reply& reply) {
   std::vector<std::string> names;
+  names.reserve(3);  // A service, an entity and a key.
   const auto row = std::ranges::find_if(routes, [&](const route& each) {
     return each.method == request.method && is_selected_by(each, request) &&
            matches_path(each.path, request, names);

@@ -25,6 +25,16 @@ std::string percent_encode(std::string_view text) {
   return kj::encodeUriComponent(kj::arrayPtr(text.data(), text.size())).cStr();
 }
 
+/// Returns true if `target` is a path that decoding and normalizing would not change.
+bool is_plain_path(std::string_view target) {
+  const auto is_plain = [](char c) {
+    return (lower(c) >= 'a' && lower(c) <= 'z') || (c >= '0' && c <= '9') || c == '/' || c == ':' ||
+           c == '-' || c == '_';
+  };
+  return target.starts_with('/') && std::ranges::all_of(target, is_plain) &&
+         target.find("//") == target.npos;
+}
+
 }  // namespace
 
 bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
@@ -123,6 +133,10 @@ std::string encode_target(const http_request& request) {
 }
 
 bool decode_target(const char* target, http_request& request) {
+  if (is_plain_path(target)) {  // kj::Url would allocate several times for each segment.
+    request.path = target;
+    return true;
+  }
   const bool is_absolute = target[0] != '/';
   const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
   KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {

@@ -290,7 +290,7 @@ void validate_unique_names(const std::vector<service>& services) {
 /// memory limit bounds the cache and the sum of the memtables. Returns null if no service uses
 /// RocksDB.
 engine_ptr rocks_engine_if_used(const cluster_config& config, const node_context& node) {
-  constexpr std::size_t memtable_bytes_min = 1u << 20;
+  constexpr std::size_t memtable_bytes_min = 128u << 10;
   const auto partitions = rocks_partition_count(config);
   if (partitions == 0) return nullptr;
   rocks_limits limits{.open_files = process_descriptor_budget().rocks_files};

@@ -11,8 +11,8 @@
 namespace understudy {
 namespace {
 
-// A write buffer above this size is freed after use.
-constexpr std::size_t retained_buffer_bytes_max = 8u << 20;
+// A write buffer above this size is freed after use, because each partition has one.
+constexpr std::size_t retained_buffer_bytes_max = 64u << 10;
 constexpr std::size_t large_payload_bytes = 256u << 10;
 
 failure out_of_memory(const std::string& directory) {

@@ -73,11 +73,13 @@ class rocks_state_engine final : public state_engine {
     // Only rocks_state may start a flush, and rocks_state must never block. The limits below are
     // therefore so high that RocksDB never triggers a flush or a write stall by itself.
     db_options.write_buffer_size = std::size_t{64} << 30;
-    db_options.arena_block_size = 1u << 20;
-    // Use a 1 MiB Bloom filter for the memtable, so that lookups of new keys skip the memtable.
+    // Each partition has a memtable, so its fixed parts follow its size.
+    const auto block_bytes = std::min<std::size_t>(limits_.memtable_bytes / 8, 1u << 20);
+    db_options.arena_block_size = block_bytes;
+    // Use a Bloom filter for the memtable, so that lookups of new keys skip the memtable.
     db_options.memtable_whole_key_filtering = true;
     db_options.memtable_prefix_bloom_size_ratio =
-        (1 << 20) / static_cast<double>(db_options.write_buffer_size);
+        static_cast<double>(block_bytes) / static_cast<double>(db_options.write_buffer_size);
     db_options.max_total_wal_size = 1;  // The WAL is disabled, so reserve no space for the WAL.
     db_options.max_write_buffer_number = 64;
     db_options.level0_slowdown_writes_trigger = unlimited;

@@ -110,6 +110,7 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const grou
   limits_ = limits;
   space_ = std::move(space);
   pinned_.clear();
+  held_bytes_max_ = 0;
   requested_until_ = {};
   if (phase_ != phase::idle) coverage_mark(coverage_point::snapshot_aborted);
   phase_ = phase::idle;
@@ -400,6 +401,12 @@ void snapshot_manager::unpin(const snapshot_id& id) {
   compact();
 }
 
+void snapshot_manager::hold_log(log_index index, std::uint64_t bytes_max) {
+  held_bytes_max_ = bytes_max;
+  const auto before = std::exchange(held_after_, index);
+  if (index > before && newest() != nullptr && before < newest()->id.index) compact();
+}
+
 void snapshot_manager::discard(const snapshot_id& id) {
   auto it = std::find_if(retained_.begin(), retained_.end(),
                          [&](const snapshot_info& s) { return s.id == id; });
@@ -425,8 +432,13 @@ void snapshot_manager::compact() {
   auto up_to = retained_.front().id.index;
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
   if (mutant(bug::log_compacted_beyond_snapshot)) up_to = store_->log->synced_index();
-  store_->log->compact(std::min(up_to, store_->log->synced_index()),
-                       is_disk_tight() ? log_retention{0, {}} : limits_.retention);
+  up_to = std::min(up_to, store_->log->synced_index());
+  auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
+  if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {
+    store_->log->compact(held_after_, retention);
+    retention.bytes = held_bytes_max_;
+  }
+  store_->log->compact(up_to, retention);
   const auto first = store_->log->first_index();
   std::vector<std::string> obsolete;
   for (std::size_t i = retained_.size(); i-- > 1;) {

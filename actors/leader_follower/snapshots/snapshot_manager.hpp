@@ -42,7 +42,7 @@ class snapshot_manager {
   snapshot_manager& operator=(const snapshot_manager&) = delete;
 
   /// Makes the role actor `owner` the receiver of all callbacks. Abandons any snapshot in progress
-  /// and undoes all calls to pin(). `space` may be null.
+  /// and undoes all calls to pin() and hold_log(). `space` may be null.
   void attach(caf::actor owner, replica_store& store, const group_limits& limits,
               std::shared_ptr<disk_limit> space = {});
   /// Starts or finishes a snapshot if one is due. Cheap; call whenever entries were applied or
@@ -54,6 +54,9 @@ class snapshot_manager {
   /// while the snapshot is sent to a follower.
   void pin(const snapshot_id& id);
   void unpin(const snapshot_id& id);
+  /// Keeps the entries after `index` beyond the usual retention, as long as the log has at most
+  /// `bytes_max` and the disk has room. Replaces the previous call.
+  void hold_log(log_index index, std::uint64_t bytes_max);
 
   /// Quarantines a snapshot that failed verification on a follower, and starts a new snapshot.
   void discard(const snapshot_id& id);
@@ -124,6 +127,8 @@ class snapshot_manager {
   time_point not_before_;
   time_point chunk_started_at_;
   time_point requested_until_{};
+  log_index held_after_;
+  std::uint64_t held_bytes_max_ = 0;
 };
 
 }  // namespace understudy::raft

@@ -141,6 +141,24 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   }
 }
 
+/// Spares the followers that lag under load a snapshot, which would add to the load.
+///
+/// The partitions divide the retained log equally, but one of them may get all writes. With 64
+/// partitions, a follower of that partition would need a snapshot as soon as it lags by 1 MiB. For
+/// a follower that responds, a partition may therefore keep as much as the whole service. All
+/// partitions together keep at most the writes of one stall timeout.
+void hold_log_for_followers(leader_actor* self, duration timeout) {
+  auto slowest = self->log().last_index();
+  for (const auto& each : self->state.followers)
+    if (each.progress.match().next() >= self->log().first_index() &&
+        replicator::time_since_contact(self, each) <= timeout &&
+        each.sync.lag(self->now(), self->now()) <= self->node().timing.stall_timeout)
+      slowest = std::min(slowest, each.progress.match());
+  const auto& spec = self->group();
+  if (const auto& manager = self->store().snapshots)
+    manager->hold_log(slowest, spec.limits.retention.bytes * spec.partition.count);
+}
+
 }  // namespace
 
 void maybe_start(leader_actor* self, tracked_follower& peer) {
@@ -168,6 +186,7 @@ typed_handler reply_handler(leader_actor* self) {
 }
 
 void tick(leader_actor* self, duration timeout) {
+  hold_log_for_followers(self, timeout);
   auto& s = self->state;
   for (std::size_t i = s.snapshot_transfers.size(); i-- > 0;) {
     auto& transfer = s.snapshot_transfers[i];

@@ -40,7 +40,7 @@ void maybe_start(leader_actor* self, tracked_follower& peer);
 typed_handler reply_handler(leader_actor* self);
 /// Checks all snapshot transfers to followers. If a transfer has stalled, asks the follower how
 /// many bytes it has. Ends a transfer if the follower has caught up or has been unreachable for
-/// `timeout`. Call on every heartbeat.
+/// `timeout`. Also keeps the entries that lagging followers still need. Call on every heartbeat.
 void tick(leader_actor* self, duration timeout);
 
 /// Cancels the snapshot transfer to the follower `to`, if any.

@@ -59,6 +59,33 @@ TEST(PartitionedLosses, AreJournaledPerPartition) {
   run.finish();
 }
 
+TEST(HotPartition, KeepsTheLogOfTheWholeServiceForALaggingFollower) {
+  auto limits = tiny_snapshots();
+  limits.retention = {.bytes = 512u << 10};
+  limits.window_bytes = limits.append_bytes = 1024;
+  // Each write takes about 2 KiB, and the partition's own share is 64 KiB.
+  for (const auto& [writes, snapshots] : {std::pair{100, 0u}, std::pair{600, 1u}}) {
+    sim_cluster run{{.seed = test_seed(), .partitions = partitions}, limits};
+    run.work().stopped = true;
+    ASSERT_TRUE(run.cluster().wait_for_leader());
+    run.sim().run_for(5s);
+    const auto leader = run.cluster().leader(chosen);
+    auto key = std::string(1000, 'k');
+    while (partition_of(key, partitions) != chosen) key += 'k';
+    run.sim().node(leader == "a" ? "b" : "a").disk().set_slowdown(50);
+    for (int i = 0; i < writes; ++i) {
+      auto call = run.cluster().client_at(leader).call<AppendOnce, Register>(
+          [&](auto to) { to.setKey(key); });
+      ASSERT_TRUE(call.wait().done()) << call.error_message();
+    }
+    run.sim().run_for(5s);
+    EXPECT_EQ(std::min<std::uint64_t>(
+                  run.sim().coverage().count(coverage_point::snapshot_transfer_started), 1),
+              snapshots)
+        << writes << " writes";
+  }
+}
+
 // A quiescent leader sends no heartbeat rounds, and unquiescing does not renew the lease. Another
 // node may already lead when the old leader notices the network partition.
 TEST(QuiescentLeader, HasNoLeaseAfterUnquiescing) {

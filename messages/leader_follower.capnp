@@ -82,6 +82,8 @@ struct AppendReply {
   # True if the follower quarantined its log but kept its last vote, despite a new disk id.
   addedAt @13 :UInt64;
   # Set by a follower that is not a voter: the assignment version that has added the replica.
+  backlogged @14 :Bool;
+  # True if the follower has no memory for further entries until its disk has caught up.
 }
 
 struct TimeoutNow {

@@ -25,6 +25,8 @@ struct SyncStatus {
   # False if the sender's data directory is new or joining, and counts toward no quorum yet.
   diskFull @6 :Bool;
   # True if the sender's disk is full. Peers should then send only entries that free space.
+  backlogged @23 :Bool;
+  # True if the sender has no memory for further entries until its disk has caught up.
   offersSnapshot @7 :Bool;
   # True if the receiver lacks entries that the sender's log has compacted. The receiver may then
   # request a snapshot.

@@ -121,6 +121,20 @@ void record_leader_status(follower_actor* self, message::AppendRequest::Reader r
     if (each == self->node().id.value) store.is_named_voter = true;
 }
 
+/// Returns true if the log can take the entries of `request` now. Otherwise sends the rejection.
+bool admit_entries(follower_actor* self, const log_appender::append_request& request,
+                   node_id leader) {
+  auto& s = self->state;
+  const auto bytes = log_appender::log_bytes_of(request.entries);
+  // A snapshot installation would discard the entries without recording them in the loss journal.
+  const bool is_installing = s.incoming_snapshot && s.incoming_snapshot->installing;
+  const bool is_full = !is_installing && !self->log().has_room(bytes);
+  if (!is_installing && !is_full && self->store().backlog->accepts_from_peer(bytes)) return true;
+  log_appender::send_rejection(self, leader, self->log().last_index().next(), request.round,
+                               is_full);
+  return false;
+}
+
 void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
@@ -145,15 +159,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   auto& s = self->state;
   election_timer::unquiesce(self);
   auto& store = self->store();
-  // Reject entries during a snapshot installation. The installation would discard the entries
-  // without recording them in the loss journal.
-  if (!content->entries.empty() && s.incoming_snapshot && s.incoming_snapshot->installing)
-    return log_appender::send_rejection(self, from.node, store.log->last_index().next(),
-                                        content->round, false);
-  if (!content->entries.empty() &&
-      !store.log->has_room(log_appender::log_bytes_of(content->entries)))
-    return log_appender::send_rejection(self, from.node, store.log->last_index().next(),
-                                        content->round, true);
+  if (!content->entries.empty() && !admit_entries(self, *content, from.node)) return;
   auto verdict =
       rules::match_previous(*store.log, content->previous, content->previous_epoch, store.commit);
   if (verdict.diverged)
@@ -167,6 +173,7 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   const auto verified = *last_matched;
   s.verified_index = s.log_matched ? std::max(s.verified_index, verified) : verified;
   s.log_matched = true;
+  s.matched_at = s.last_contact;
   s.round = std::max(s.round, content->round);
   const auto commit_limit = mutant(bug::unverified_committed) ? store.log->last_index() : verified;
   if (content->commit > commit_limit) coverage_mark(coverage_point::commit_held_back);
@@ -278,7 +285,14 @@ void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader 
   if (from.epoch > self->epoch()) adopt_epoch(self, {from.epoch, {}});
   follow(self, from.node);
   election_timer::unquiesce(self);
-  if (log_index{chunk.getIndex()} > self->log().last_index()) self->store().catch_up.restart();
+  // Overload alone can push a follower beyond the retained log, and must not make its node unready.
+  // A snapshot matters only once the follower has been unable to take entries for as long as a
+  // request would wait for it.
+  const auto matched_at = self->state.matched_at;
+  const bool is_brief =
+      matched_at && self->now() - *matched_at < self->node().timing.request_timeout;
+  if (log_index{chunk.getIndex()} > self->log().last_index() && !is_brief)
+    self->store().catch_up.restart();
   if (witness::check_directory_kind(self, chunk.getWitness()))
     snapshot_receiver::handle_chunk(self, chunk, from);
 }

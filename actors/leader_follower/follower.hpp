@@ -46,6 +46,7 @@ struct follower_state {
   std::uint64_t round = 0;
   /// True once an append from the current leader has passed the log consistency check.
   bool log_matched = false;
+  std::optional<time_point> matched_at;  ///< When an append has last passed that check.
   /// Created by the first snapshot chunk.
   std::optional<snapshot_reception> incoming_snapshot;
   pending_reads reads;

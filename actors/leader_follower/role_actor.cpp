@@ -111,8 +111,14 @@ duration role_base::election_timeout() {
 }
 
 void role_base::attach_log(std::function<void()> on_durable) {
-  log().attach(handle(), {[on_durable = std::move(on_durable)](log_index) { on_durable(); },
-                          [](const failure& f) { throw std::runtime_error{f.text}; }});
+  if (!store_->backlog) store_->backlog = std::make_unique<log_backlog>(node());
+  const auto release_and_notify = [store = &*store_,
+                                   on_durable = std::move(on_durable)](log_index durable) {
+    store->backlog->release(durable, store->log->last_index());
+    on_durable();
+  };
+  log().attach(handle(),
+               {release_and_notify, [](const failure& f) { throw std::runtime_error{f.text}; }});
 }
 
 void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {

@@ -76,6 +76,7 @@ void replica_store::publish_changes() {
 void replica_store::append(const log_entry& entry) {
   track_metadata(entry);
   const bool changes_members = configurations.latest().index() == entry.index;
+  if (backlog) backlog->add(entry.index, entry.bytes->size());
   log->append({entry.index, entry.epoch, entry.bytes, changes_members}, commit);
   unapplied.push_back(entry);
 }

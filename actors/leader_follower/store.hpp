@@ -20,6 +20,7 @@
 #include "actors/leader_follower/snapshots/snapshot_manager.hpp"
 #include "actors/replica/catch_up_tracker.hpp"
 #include "actors/replica/change_feed.hpp"
+#include "actors/replica/log_backlog.hpp"
 #include "runtime/loss_journal/loss_journal.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/storage/log/change_log.hpp"
@@ -83,6 +84,7 @@ struct replica_store {
   std::uint64_t bytes_since_snapshot = 0;  ///< Bytes of entries applied since the last snapshot.
   std::unique_ptr<raft::snapshot_manager> snapshots;  ///< Null in unit tests of the rules.
   std::optional<change_feed> feed;                    ///< Empty until the first role starts.
+  std::unique_ptr<log_backlog> backlog;               ///< Null until the first role starts.
   raft::recovery_state recovery;
   /// The Raft vote rescued from a log that was set aside because it had diverged from the leader's
   /// log. The follower writes the vote into its new log before replying to a leader. Otherwise the

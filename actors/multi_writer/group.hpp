@@ -33,8 +33,7 @@ struct limits {
   std::size_t chunk_bytes = 256u << 10;          ///< The target size of one snapshot chunk.
   std::size_t frame_bytes = 64u << 20;           ///< The largest frame that a link accepts.
   std::size_t window_bytes = 4u << 20;  ///< The unacknowledged entries of one stream to a peer.
-  std::size_t entry_batch_bytes = 1u << 20;     ///< The size at which an entry batch is flushed.
-  std::size_t causal_buffer_bytes = 32u << 20;  ///< The entries that wait for their dependencies.
+  std::size_t entry_batch_bytes = 1u << 20;  ///< The size at which an entry batch is flushed.
   /// The waiting requests, and separately the waiting replies. Further requests are rejected as
   /// overloaded.
   std::size_t pending_request_bytes = 64u << 20;

@@ -48,17 +48,18 @@ replica_core::replica_core(node_actor& self, const group& replica_group, events 
 }
 
 replica_core::components::components(replica_core& core, std::unique_ptr<store> opened)
-    : data(std::move(opened)),
-      replication(core.self_, core.group_, *data),
+    : backlog(core.self_.node()),
+      data(std::move(opened)),
+      replication(core.self_, core.group_, *data, backlog),
       compactor(*data, core.group_.limits, core.self_.node().ports.clock,
                 core.self_.node().disk_space),
       feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
            core.group_.on_commit,
            std::make_unique<resolved_records>(core.self_.node(), core.group_, *data)),
       provider(core.self_, core.group_, *data, compactor),
-      fetcher(core.self_, core.group_, *data,
+      fetcher(core.self_, core.group_, *data, backlog,
               std::bind_front(&replica_core::on_merge_ended, &core)),
-      executor(core.self_.node(), core.group_, *data),
+      executor(core.self_.node(), core.group_, *data, backlog),
       lost_writes(core.self_, core.group_, *data, replication.peers()),
       move(core.self_, core.group_, *data, replication.peers(), lost_writes),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
@@ -128,6 +129,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
     return self_.fail(opened.error().text);
   }
   const auto on_durable = [this] {
+    const auto& changes = open_->data->log().changes();
+    open_->backlog.release(changes.durable_index(), changes.last_index());
     open_->compactor.compact();
     open_->replication.on_durable();
     open_->fetcher.on_durable();
@@ -135,7 +138,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   };
   open_ = std::make_unique<components>(*this, std::move(*opened));
   open_->data->attach(self_.handle(),
-                      {on_durable, [this](const failure& reason) { self_.fail(reason.text); }},
+                      {on_durable, [this](const failure& reason) { self_.fail(reason.text); },
+                       std::bind_front(&log_backlog::add, &open_->backlog)},
                       &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
   // The original of a copied directory may have counted since the copy was made.
@@ -293,7 +297,8 @@ void replica_core::track_disk_stall() {
   const auto writing = write_progress_of(open_->data->log().changes());
   stalled_ticks_ =
       std::exchange(write_mark_, writing) == writing && writing ? stalled_ticks_ + 1 : 0;
-  if (!writing && !missed_vector_) return;
+  // The log may be idle only because other partitions have used up the memory for writes.
+  if (!writing && !missed_vector_ && open_->backlog.admits_write(group_.limits.chunk_bytes)) return;
   const duration wait = stalled_ticks_ * node.timing.leader_heartbeat;
   const auto limit = std::max(node.timing.request_timeout / 2, node.timing.election_timeout_min);
   const auto own = node.speeds->of(node.id);
@@ -432,14 +437,21 @@ void replica_core::handle_entries(const frame& entries, const sender& from) {
   notify();
 }
 
-/// Appends the next chunk of a due snapshot, and paces the chunks by limits::snapshot_rate.
+/// Appends the next chunk of a due snapshot, and paces the chunks by limits::snapshot_rate and by
+/// the disk. One chunk at a time passes even a busy disk, because only a snapshot shortens the log.
 void replica_core::write_snapshot() {
   snapshotting_ = open_->compactor.has_work();
   if (!snapshotting_) return;
   std::chrono::duration<double> pause{1};
-  if (!open_->data->log().is_full())
+  const auto& log = open_->data->log().changes();
+  if (!open_->backlog.has_room(group_.limits.chunk_bytes) ||
+      (!open_->backlog.is_short() && log.durable_index() < open_->last_chunk)) {
+    pause = self_.node().timing.leader_heartbeat;
+  } else if (!log.is_full()) {
     pause *= static_cast<double>(open_->compactor.append_chunk()) /
              static_cast<double>(group_.limits.snapshot_rate.get());
+    open_->last_chunk = log.last_index();
+  }
   self_.after(std::chrono::duration_cast<duration>(pause), [this] { write_snapshot(); });
 }
 

@@ -106,6 +106,7 @@ class replica_core {
   struct components {
     components(replica_core& core, std::unique_ptr<store> opened);
 
+    log_backlog backlog;
     std::unique_ptr<store> data;
     anti_entropy replication;
     log_compactor compactor;
@@ -116,6 +117,7 @@ class replica_core {
     lost_write_tracker lost_writes;
     move_participant move;
     replica_inspection inspection;
+    log_index last_chunk;  ///< The newest chunk of a local snapshot.
   };
 
   void open(bool quarantine);

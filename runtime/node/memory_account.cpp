@@ -8,30 +8,15 @@
 
 namespace understudy {
 
-namespace {
-
-/// What each replica may hold of `replication`, so that a partition without a quorum cannot stop
-/// the other partitions. rules::memory_limit_min() provides for these bytes.
-constexpr std::size_t replica_share_bytes = 64u << 10;
-
-}  // namespace
-
 const char* memory_use_name(memory_use use) {
-  constexpr std::array names{"connections",
-                             "peer_handshakes",
-                             "http_handshakes",
-                             "http_logins",
-                             "http_bodies",
-                             "http_responses",
-                             "json_replies",
-                             "frontend_handshakes",
-                             "frontend_logins",
-                             "frontend_buffers",
-                             "waiting_requests",
-                             "replication",
-                             "links",
-                             "replies",
-                             "spans"};
+  constexpr std::array names{"connections",      "peer_handshakes",
+                             "http_handshakes",  "http_logins",
+                             "http_bodies",      "http_responses",
+                             "json_replies",     "frontend_handshakes",
+                             "frontend_logins",  "frontend_buffers",
+                             "waiting_requests", "replication",
+                             "log_writes",       "links",
+                             "replies",          "spans"};
   static_assert(names.size() == memory_use_count);
   return names[static_cast<std::size_t>(use)];
 }
@@ -77,6 +62,7 @@ std::size_t memory_account::bound(memory_use use) const {
     case http_responses:
     case frontend_buffers: return std::min<std::uint64_t>(node_limit_ / 8, 1u << 30);
     case connections:
+    case log_writes:
     case json_replies: return node_limit_ / 8;
     case links: return node_limit_ / 4;
     case replies: return node_limit_ / 16;

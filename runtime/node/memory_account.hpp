@@ -36,12 +36,18 @@ enum class memory_use {
   frontend_buffers,     ///< The input, output and sessions of a frontend's clients.
   waiting_requests,     ///< Requests that wait for their turn.
   replication,          ///< Writes and requests that wait for other replicas.
-  links,                ///< Frames that are queued for other nodes.
+  log_writes,           ///< Log records that wait for the disk.
+  links,                ///< Frames that are queued for other nodes, or that have arrived early.
   replies,              ///< Replies that wait for a commit or for the network.
   spans                 ///< Spans that wait for the collector.
 };
 /// The number of values of memory_use.
 inline constexpr std::size_t memory_use_count = static_cast<std::size_t>(memory_use::spans) + 1;
+
+/// What each replica may hold of `replication` or `log_writes`, so that a partition that is flooded
+/// or lacks a quorum cannot stop the other partitions. rules::memory_limit_min() provides for these
+/// bytes.
+inline constexpr std::size_t replica_share_bytes = 64u << 10;
 
 /// Returns the name of `use` in the status and the metrics.
 const char* memory_use_name(memory_use use);

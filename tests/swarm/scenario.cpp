@@ -98,6 +98,7 @@ scenario draw_scenario(choices& draw) {
   if (draw.on("own_tables", 0.2)) draw_own_tables(plan, draw);
   plan.has_tight_limits = draw.on("tight_limits", 0.3);
   plan.forgets_keys = draw.on("forgets_keys", 0.2);
+  plan.has_scarce_log_memory = draw.on("scarce_log_memory", 0.3);
   plan.starts_early = draw.on("starts_early", 0.2);
   const duration heartbeat = std::min(config.timing.heartbeat, config.timing.leader_heartbeat);
   plan.distance = draw.pick<duration>("distance", {}, {heartbeat / 20, heartbeat / 4}, 0.4);
@@ -150,6 +151,7 @@ std::string to_string(const scenario& plan) {
                       plan.has_tight_limits ? ", tight limits" : "",
                       plan.forgets_keys ? ", few idempotency keys" : "",
                       plan.starts_early ? ", early start" : "");
+  if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   for (const auto& each : plan.commands)

@@ -34,6 +34,8 @@ struct scenario {
   bool has_tight_limits = false;
   /// Leaves each Raft group room for about ten idempotency keys, fewer than any setting allows.
   bool forgets_keys = false;
+  /// Leaves the logs of each node memory for about one unwritten batch while the load lasts.
+  bool has_scarce_log_memory = false;
   /// True if faults and commands do not wait until the new cluster is healthy.
   bool starts_early = false;
   /// The usual delay of a frame, and the slowdown of each node's disk. Both widen the windows for a

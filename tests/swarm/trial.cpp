@@ -1,5 +1,6 @@
 #include "tests/swarm/trial.hpp"
 
+#include "runtime/node/memory_account.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"
@@ -156,6 +157,11 @@ class trial {
     cluster_.note("the storm begins");
     const auto start = world().now();
     auto end = plan_.length * 5 / 4;  // Includes the last retries.
+    std::deque<memory_claim> ballasts;
+    for (const auto& name : plan_.has_scarce_log_memory ? cluster_.reachable() : names{}) {
+      auto& ballast = ballasts.emplace_back(&*world().node(name).context(), memory_use::log_writes);
+      ballast.set(ballast.limit() - 1);
+    }
     clients_.start_load();
     for (const auto& each : plan_.faults) {
       world().after(each.at, [this, each] { arm(each); });
@@ -326,7 +332,12 @@ class trial {
     restored_->damage.has_lost_commits =
         !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
     require_soon(
-        *restored_, "start", [this] { return find_unready_node(*restored_); },
+        *restored_, "start",
+        [&] {
+          // A node that has priority 0 only in its own file can be the only replica of a partition.
+          const auto advice = plan_.own_tables.empty() ? "" : admin.finish();
+          return advice + find_unready_node(*restored_);
+        },
         timeout_of(cluster_));
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());

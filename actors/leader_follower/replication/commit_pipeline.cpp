@@ -236,6 +236,10 @@ batch_limits commit_pipeline::current_limits() const {
   // However scarce memory is, the node takes one large write at a time, which may be a delete.
   const auto& account = memory_.account();
   const bool is_within_share = account.held(memory_use::replication) <= account.guaranteed();
+  // The followers can commit without the leader's disk, so the limit on uncommitted entries does
+  // not bound the unwritten ones. Only large batches overtake a busy disk (can_append_batch()).
+  const bool has_room = self_->store().backlog->has_room(limits.append_bytes / 4);
+  const log_index timely{log.last_index().value - backlog_.size() + backlog_entries_max_};
   return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
           .withheld_bytes = limits.uncommitted_bytes - capacity,
           .may_overshoot = capacity == limits.uncommitted_bytes || is_within_share,
@@ -247,7 +251,7 @@ batch_limits commit_pipeline::current_limits() const {
           .has_spare_reserve = log.has_room(batch_bytes + limits.log.segment_bytes / 2),
           .stopping = self_->state.transfer.is_active() && !mutant(bug::serves_during_transfer),
           .members = &self_->configuration(),
-          .last_timely_index = {log.last_index().value - backlog_.size() + backlog_entries_max_}};
+          .last_timely_index = has_room ? timely : log_index{}};
 }
 
 progress_mark commit_pipeline::progress() const {

@@ -18,11 +18,12 @@ std::uint64_t replica_added_at(follower_actor* self) {
   return assigned ? assigned->since(self->node().id) : 0;
 }
 
-/// Adds the replica's recovery state and lease grant to `reply`. A replica that may have forgotten
-/// votes requests readmission only after those votes have expired at every candidate.
+/// Adds the replica's backlog, recovery state and lease grant to `reply`. A replica that may have
+/// forgotten votes requests readmission only after those votes have expired at every candidate.
 void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
   const auto& recovery = self->store().recovery;
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
+  reply.setBacklogged(self->store().backlog->is_refusing());
   reply.setDiskId(recovery.disk_id);
   reply.setIncarnation(self->store().incarnation);
   reply.setRecovering(!recovery.counts_for_quorum());

@@ -11,8 +11,8 @@
 ///      +------------------------ rejected ----------------------+
 ///
 /// An acknowledgement leads to `replicating` from every state. In every state, the leader sends no
-/// entries while reading old entries from disk for the follower, or after the follower has rejected
-/// entries because of a full disk.
+/// entries while reading old entries from disk for the follower, after the follower has rejected
+/// entries because of a full disk, or while the follower reports a backlog (log_backlog.hpp).
 ///
 /// Invariant: match() < next().
 /// Source: Raft thesis (Ongaro 2014), 10.2.2. The states and the byte window follow etcd.
@@ -51,7 +51,7 @@ class follower_progress {
 
   /// Returns true if the leader may send more entries, given a limit of `window` in-flight bytes.
   bool can_send(std::size_t window) const {
-    if (reading_log_ || paused_for_space_) return false;
+    if (reading_log_ || paused_for_space_ || is_backlogged_) return false;
     return state_ == progress_state::probing ||
            (state_ == progress_state::replicating && inflight_bytes_ < window);
   }
@@ -105,6 +105,9 @@ class follower_progress {
   /// Ends the pause for a full disk, in case the follower has freed disk space.
   void retry_full_disk() { paused_for_space_ = false; }
 
+  /// Records AppendReply.backlogged. Every reply has the flag, also the reply to a heartbeat.
+  void set_backlogged(bool is_backlogged) { is_backlogged_ = is_backlogged; }
+
   /// Pauses sending until end_log_read(), while the leader reads old entries from disk.
   void begin_log_read() { reading_log_ = true; }
   void end_log_read() { reading_log_ = false; }
@@ -132,6 +135,7 @@ class follower_progress {
   std::uint64_t sent_count_ = 0;
   bool reading_log_ = false;
   bool paused_for_space_ = false;
+  bool is_backlogged_ = false;
 };
 
 }  // namespace understudy::raft

@@ -382,6 +382,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   record_round(self, *follower, reply);
   const log_index match{mutant(bug::leader_counts_sent) ? follower->progress.next().previous().value
                                                         : reply.getMatch()};
+  follower->progress.set_backlogged(reply.getBacklogged());
   if (reply.getRejected()) {
     coverage_mark(coverage_point::follower_probed);
     follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());

@@ -27,12 +27,14 @@ constexpr std::size_t linger_bytes_max = 32u << 10;
 
 }  // namespace
 
-anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store)
+anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store,
+                           log_backlog& backlog)
     : self_(self),
       group_(replica_group),
       store_(local_store),
+      backlog_(backlog),
       peers_(self.node(), replica_group, local_store, history_),
-      causal_buffer_(local_store, replica_group.limits.causal_buffer_bytes) {
+      causal_buffer_(self.node(), local_store) {
   open_channels();
 }
 
@@ -76,6 +78,8 @@ progress_mark anti_entropy::send_progress() const {
 // -- Heartbeats
 
 void anti_entropy::tick() {
+  causal_buffer_.expire();
+  announce(backlogged_, backlog_.is_refusing());
   record_heartbeat();
   if (const bool idle = can_quiesce(); std::exchange(quiescent_, idle) != idle)
     status_changed_heartbeat_ = history_.number();
@@ -128,7 +132,11 @@ bool anti_entropy::needs_status(const channel& to) const {
 }
 
 void anti_entropy::set_serving(bool serving) {
-  if (std::exchange(serving_, serving) == serving) return;
+  announce(serving_, serving);
+}
+
+void anti_entropy::announce(bool& flag, bool value) {
+  if (std::exchange(flag, value) == value) return;
   status_changed_heartbeat_ = history_.number() + 1;  // Repeat until a later heartbeat is acked.
   for (auto& each : channels_) send_status(each);
 }
@@ -165,6 +173,7 @@ void anti_entropy::send_status(channel& to) {
     status.setInitialized(log.reports_initialized());
     status.setServing(serving_);
     status.setQuiescent(quiescent_);
+    status.setBacklogged(backlogged_);
     status.setDiskFull(log.is_full());
     status.setReserveExhausted(!store_.has_room(delete_reserve_bytes));
     status.setRollbackDetected(remote.rolled_back);
@@ -214,7 +223,7 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
                          (!knew_vector && remote.vector_known_since);
   if (handshake || remote.round > round_before || needs_ack(source)) send_status(source);
   request_missing_entries(source);
-  source.entries.on_status();
+  source.entries.on_status(status.getBacklogged());
   if (!lingering_) source.entries.send_local();
   source.entries.send_relayed();
 }
@@ -346,6 +355,10 @@ std::vector<crdt::conflict> anti_entropy::handle_entries(const frame& entries_fr
   const auto entries = opened.body<message::EntryBatches>();
   const auto index = peers_.index_of(from.node);
   if (!index || !has_room_for(entries)) return {};
+  if (!backlog_.accepts_from_peer(entries_frame.size())) {
+    announce(backlogged_, true);
+    return {};
+  }
   auto& source = channels_[*index];
   // Entries from an earlier incarnation are valid, but their sender can no longer be asked.
   const bool current = entries.getIncarnation() == source.remote.incarnation;
@@ -383,6 +396,7 @@ bool anti_entropy::needs_ack(const channel& to) const {
 }
 
 void anti_entropy::on_durable() {
+  announce(backlogged_, backlog_.is_refusing());
   for (auto& each : channels_)
     if (needs_ack(each)) send_status(each);
 }

@@ -18,6 +18,7 @@
 
 #include "actors/multi_writer/replication/causal_buffer.hpp"
 #include "actors/multi_writer/replication/entry_sender.hpp"
+#include "actors/replica/log_backlog.hpp"
 
 #include <deque>
 #include <vector>
@@ -26,7 +27,8 @@ namespace understudy::multi_writer {
 
 class anti_entropy {
  public:
-  anti_entropy(node_actor& self, const group& replica_group, store& local_store);
+  anti_entropy(node_actor& self, const group& replica_group, store& local_store,
+               log_backlog& backlog);
 
   const peer_table& peers() const { return peers_; }
   peer_table& peers() { return peers_; }
@@ -91,6 +93,8 @@ class anti_entropy {
   void record_heartbeat();
   bool can_quiesce() const;
   bool needs_status(const channel& to) const;
+  /// Sets a flag of the status, and tells all peers if it has changed.
+  void announce(bool& flag, bool value);
   void send_status(channel& to);
   void send_round(channel& to);
   bool needs_ack(const channel& to) const;
@@ -107,6 +111,7 @@ class anti_entropy {
   node_actor& self_;
   const group& group_;
   store& store_;
+  log_backlog& backlog_;
   heartbeat_history history_;
   peer_table peers_;
   std::deque<channel> channels_;  ///< In the order of peer_table::all().
@@ -114,6 +119,7 @@ class anti_entropy {
   crdt::version_vector stable_vector_;
   time_point next_view_request_at_{};
   bool serving_ = false;
+  bool backlogged_ = false;  ///< See SyncStatus.backlogged.
   bool quiescent_ = false;
   std::uint64_t status_changed_heartbeat_ = 0;  ///< The first heartbeat with the current status.
   std::uint64_t last_active_heartbeat_ = 0;

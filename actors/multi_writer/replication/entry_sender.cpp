@@ -45,7 +45,7 @@ progress_mark entry_sender::progress() const {
 // -- Sending
 
 bool entry_sender::can_receive() const {
-  return to_.vector_known_since && peers_.is_reachable(to_) && !needs_snapshot();
+  return to_.vector_known_since && peers_.is_reachable(to_) && !is_paused_ && !needs_snapshot();
 }
 
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {
@@ -153,7 +153,7 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
 
 // -- Acknowledgements and retransmission
 
-void entry_sender::on_status() {
+void entry_sender::on_status(bool is_backlogged) {
   const auto& directory = store_.log().directory();
   for (auto* flow : {&local_, &relay_})
     while (!flow->inflight.empty()) {
@@ -166,6 +166,11 @@ void entry_sender::on_status() {
       flow->last_progress_at = self_.now();
       flow->retries = 0;
     }
+  if (!std::exchange(is_paused_, is_backlogged) || is_backlogged) return;
+  for (auto* flow : {&local_, &relay_}) {
+    flow->retries = 0;
+    if (!flow->inflight.empty()) flow->rewind_to(flow->inflight.front().index);
+  }
 }
 
 void entry_sender::tick() {

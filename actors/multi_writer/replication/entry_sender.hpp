@@ -52,8 +52,9 @@ class entry_sender {
   void send_relayed() { send_missing(relay_); }
   /// Handles the peer's request for missing entries: the whole log becomes due for relaying.
   void relay_on_request();
-  /// Releases the window space of the entries that the peer has reported as durable.
-  void on_status();
+  /// Releases the window space of the entries that the peer has reported as durable. Pauses while
+  /// the peer `is_backlogged`, and then resends the entries that it has dropped.
+  void on_status(bool is_backlogged);
   /// Retransmits overdue entries and sends due entries. Call on each heartbeat.
   void tick();
   /// Restarts both streams at the beginning of the log.
@@ -107,7 +108,8 @@ class entry_sender {
   stream relay_;
   /// Expires with the sender, which a new assignment may replace during a disk read.
   std::shared_ptr<const bool> lifetime_ = std::make_shared<const bool>();
-  log_index requested_index_;   ///< The end of the log at the peer's last request.
+  log_index requested_index_;  ///< The end of the log at the peer's last request.
+  bool is_paused_ = false;
   bool large_backlog_ = false;  ///< True if the peer then lacked more than one window.
 };
 

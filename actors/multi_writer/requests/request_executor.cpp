@@ -331,6 +331,10 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
     if (!reserve || !view.counts_as_delete())
       return disk_full_rejection("this node's disk", reserve);
   }
+  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
+    return rejection{
+        message::Reason::OVERLOADED,
+        "the node is overloaded: its disk cannot store further writes in time; retry later"};
   if (!batch.options.reject_writes) return std::nullopt;
   return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
@@ -353,7 +357,8 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
                              {{"service", group_.name()}, {"reason", ran.error->text}});
     return false;
   }
-  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async))
+  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async) ||
+      (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())))
     return false;  // Skip this run.
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.has_more;

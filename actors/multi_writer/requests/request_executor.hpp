@@ -9,6 +9,7 @@
 
 #include "actors/multi_writer/requests/executed_batch.hpp"
 #include "actors/multi_writer/storage/store.hpp"
+#include "actors/replica/log_backlog.hpp"
 #include "actors/replica/replies.hpp"
 #include "actors/replica/scheduling/request_slice.hpp"
 #include "runtime/crdt/renewal.hpp"
@@ -51,8 +52,9 @@ rejection disk_full_rejection(std::string_view disks, bool deletes_work);
 
 class request_executor {
  public:
-  request_executor(const node_context& node, const group& replica_group, store& local_store)
-      : node_(node), group_(replica_group), store_(local_store) {}
+  request_executor(const node_context& node, const group& replica_group, store& local_store,
+                   const log_backlog& backlog)
+      : node_(node), group_(replica_group), store_(local_store), backlog_(backlog) {}
 
   /// Executes the requests of `slice` in order. `stable` is omitted from the session token, because
   /// all replicas have these entries. Throws kj::Exception if the batch itself is malformed.
@@ -88,6 +90,7 @@ class request_executor {
   const node_context& node_;
   const group& group_;
   store& store_;
+  const log_backlog& backlog_;
   handler_timer handler_times_{node_, group_.service.name()};
   std::string body_;         ///< A copy of the current request's body. Reused.
   std::int64_t now_ms_ = 0;  ///< The time that handlers see.

@@ -12,8 +12,6 @@ namespace {
 constexpr duration snapshot_request_interval = std::chrono::milliseconds{500};
 constexpr duration snapshot_source_timeout = std::chrono::seconds{5};
 constexpr duration download_retention = std::chrono::minutes{1};
-/// The merge pauses while more log records than this wait for the disk.
-constexpr std::uint64_t unwritten_records_max = 8;
 
 /// Fails with `disk_full` unless the disk can hold a second copy of the file at `path`, which has
 /// `bytes` bytes, and `spare_bytes` in addition.
@@ -54,10 +52,12 @@ struct snapshot_fetcher::block_source {
 };
 
 snapshot_fetcher::snapshot_fetcher(node_actor& self, const group& replica_group, store& local_store,
+                                   const log_backlog& backlog,
                                    std::function<void(bool)> on_merge_ended)
     : self_(self),
       group_(replica_group),
       store_(local_store),
+      backlog_(backlog),
       on_merge_ended_(std::move(on_merge_ended)),
       download_(self, local_store.snapshot_files(),
                 {[&self] {
@@ -157,11 +157,9 @@ void snapshot_fetcher::verify() {
 // -- 3. Merge
 
 void snapshot_fetcher::merge_next_block() {
-  const auto& log = store_.log();
   if (!store_.has_room(group_.limits.chunk_bytes))
     return end_merge(failure{errc::disk_full, "the disk has no space for the snapshot"});
-  waits_for_log_ =
-      log.last_index().value - log.changes().durable_index().value > unwritten_records_max;
+  waits_for_log_ = !backlog_.is_short();
   if (waits_for_log_) return;
   download_.run_job(
       [blocks = blocks_](const log_files&) -> status {

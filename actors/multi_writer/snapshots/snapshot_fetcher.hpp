@@ -14,6 +14,7 @@
 /// Receives: SnapshotChunk. Sends: SnapshotRequest and SnapshotReply.
 
 #include "actors/multi_writer/storage/store.hpp"
+#include "actors/replica/log_backlog.hpp"
 #include "actors/replica/snapshots/snapshot_download.hpp"
 
 #include <functional>
@@ -27,7 +28,7 @@ class snapshot_fetcher {
  public:
   /// `on_merge_ended` is called after each merge, with true if the snapshot was installed.
   snapshot_fetcher(node_actor& self, const group& replica_group, store& local_store,
-                   std::function<void(bool installed)> on_merge_ended);
+                   const log_backlog& backlog, std::function<void(bool installed)> on_merge_ended);
 
   /// Starts, repeats or abandons the request. `offered_by` is a peer that offers a snapshot, if
   /// any. Call on every heartbeat.
@@ -54,6 +55,7 @@ class snapshot_fetcher {
   node_actor& self_;
   const group& group_;
   store& store_;
+  const log_backlog& backlog_;
   std::function<void(bool)> on_merge_ended_;
   snapshot_download download_;
 

@@ -37,6 +37,7 @@ void entry_log::attach(caf::actor owner, callbacks handlers) {
 void entry_log::append(entry_bytes record, const entry_range& range) {
   if (!range.none()) appended_bytes_ += record->size();
   directory_.push(range, record->size());
+  if (callbacks_.on_append) callbacks_.on_append(next_index(), record->size());
   changes_->append({next_index(), only_epoch, std::move(record)}, {});
 }
 

@@ -26,6 +26,8 @@ class entry_log {
   struct callbacks {
     std::function<void()> on_durable;  ///< Called when more of the log has become durable.
     std::function<void(const failure&)> on_failure;
+    /// If set, called with the index and the size of each new record.
+    std::function<void(log_index, std::size_t)> on_append = {};
   };
 
   /// Adopts a log whose records have been replayed. `directory` indexes all records of `changes`.

@@ -4,6 +4,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/partitions/partition_manager.hpp"
+#include "runtime/node/memory_account.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
@@ -207,6 +208,45 @@ TEST_P(ReplicaInterface, AMirrorBuiltFromTheHookMatchesTheRecordsUnderFaults) {
     EXPECT_EQ(run.mirror_at(node).mismatches, 0) << node;
     EXPECT_EQ(run.mirror_at(node).values, run.mirror_at("a").values) << node;
   }
+}
+
+// -- The log's memory
+
+TEST_P(ReplicaInterface, AHungDiskTakesNoEntriesBeyondTheAccountAndCatchesUpAtOnce) {
+  constexpr std::size_t room = 200'000;
+  const auto writer = run.cluster.leader();
+  auto& slow = run.cluster.node(writer == "c" ? "b" : "c");
+  memory_claim ballast{&*slow.context(), memory_use::log_writes};
+  ballast.set(ballast.limit() - room);
+  const auto held = [&] {
+    return ballast.account().held(memory_use::log_writes) - ballast.bytes();
+  };
+  slow.disk().hang();
+  run.fill(writer, 200, 10'000);
+  run.cluster.advance(20s);
+  EXPECT_GE(held(), room);
+  EXPECT_LT(held(), room + (1u << 20)) << "one frame may overshoot";
+  slow.disk().unhang();
+  run.cluster.advance(1s);
+  EXPECT_EQ(run.mirror_at(slow.name()).values.size(), 200u);
+  EXPECT_EQ(held(), 0u);
+}
+
+TEST_P(ReplicaInterface, AWriterRejectsWritesThatItsDiskHasNoRoomFor) {
+  auto& writer = run.cluster.node(run.cluster.leader());
+  memory_claim ballast{&*writer.context(), memory_use::log_writes};
+  ballast.set(ballast.limit());
+  writer.disk().hang();
+  std::vector<call_result<counter::Total>> calls;
+  for (int i = 0; i < 200; ++i)
+    calls.push_back(run.start_add(writer.name(), run.long_name(i, 10'000)));
+  run.cluster.advance(50ms);
+  EXPECT_LT(ballast.account().held(memory_use::log_writes) - ballast.bytes(), 1'200'000u)
+      << "one batch may overshoot";
+  writer.disk().unhang();
+  EXPECT_TRUE(calls.front().wait().done()) << calls.front().error_message();
+  EXPECT_TRUE(calls.back().wait().rejected());
+  EXPECT_THAT(calls.back().error_message(), testing::HasSubstr("overloaded"));
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, ReplicaInterface, testing::ValuesIn(replicated_patterns),

@@ -5,6 +5,7 @@
   faults       One machine, one disk or the connections fail. How long do writes pause?
   catch-up     A replica catches up while clients write, compared with one TCP stream and with 1 ms.
   stability    Overload, and then 1 % loss on all links. How often does a leader change?
+  memory       Disks hang or crawl under large writes. Does each node stay below memory_max?
   idle         The traffic of 63 partitions without clients, including the TCP and IP headers.
 
 Each node has a network namespace, and delay.c routes between the namespaces. Requires root, cc, ip
@@ -144,11 +145,11 @@ class Machines(Cluster):
 
 
 @contextlib.contextmanager
-def running(profile, pattern="leader-follower", partitions=1, tables=""):
+def running(profile, pattern="leader-follower", partitions=1, tables="", node_settings=None):
     network.shape(round_trip_ms(profile))
     settings = (f'profile = "{profile}"\ninsecure = true\n[service.kv]\nreplication = "{pattern}"\npartitions = {partitions}\n'
                 f"{tables}\n[timing]\n" + "\n".join(options.timing))
-    with Machines(f"{options.bin}/kv", settings) as cluster:
+    with Machines(f"{options.bin}/kv", settings, node_settings=node_settings) as cluster:
         for node in NUMBERS:
             cluster.boot(node)
         cluster.wait_until_ready()
@@ -314,6 +315,23 @@ def stability():
             yield f"{profile}, {stress}: changes of leader", cluster.metric("elections_won_total") - before, 0
 
 
+def memory():
+    """Each short command rewrites a value of 70 kB, so only the logs hold the bytes."""
+    limits = dict.fromkeys(NUMBERS, 'memory_max = "128MiB"')
+    batch = [f"SETRANGE key{i % 200} 70000 x" for i in range(1000)]
+    for pattern, (partitions, nodes, ms) in itertools.product(options.patterns or PATTERNS, [(64, "c", 10**8), (1, "abc", 3000)]):
+        with running("lan", pattern, partitions, node_settings=limits) as cluster, network.connect("a", "redis") as stream:
+            for node in nodes:
+                cluster.delay_syncs(node, ms)
+            deadline = now() + (options.seconds or 20)
+            while now() < deadline and ask(stream, "\r\n".join(batch)):
+                for _ in batch[1:]:
+                    stream.readline()
+            statuses = "".join(pathlib.Path(f"/proc/{each.pid}/status").read_text() for each in cluster.processes.values())
+        yield (f"{pattern}, {partitions} partitions, slow disks on {nodes}: peak MiB",
+               max(map(int, re.findall(r"VmHWM:\s*(\d+)", statuses))) / 1024, 128)
+
+
 def idle():
     for profile, pattern in itertools.product(options.profiles or ["lan"], options.patterns or ["leaderless"]):
         with running(profile, pattern, partitions=63):
@@ -324,7 +342,7 @@ def idle():
             yield f"{profile}, {pattern}: kB/s of all nodes", (network.sent_bytes() - before) / (now() - started) / 1000, 200
 
 
-MEASURES = {"slow-leader": slow_leader, "faults": faults, "catch-up": catch_up, "stability": stability, "idle": idle}
+MEASURES = {"slow-leader": slow_leader, "faults": faults, "catch-up": catch_up, "stability": stability, "memory": memory, "idle": idle}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("bin", help="the directory of kv")
@@ -337,7 +355,7 @@ parser.add_argument("--clients", type=int, default=4, help="each writes 1 KiB at
 parser.add_argument("--round-trip", type=int, help="in ms; the default is 1 with lan and 80 with wan")
 parser.add_argument("--mbit", type=int, default=0, help="the bandwidth of each link")
 parser.add_argument("--profiles", nargs="+", choices=ROUND_TRIP_MS, help="for faults, stability and idle")
-parser.add_argument("--patterns", nargs="+", choices=PATTERNS, help="for faults, catch-up and idle")
+parser.add_argument("--patterns", nargs="+", choices=PATTERNS, help="for faults, catch-up, memory and idle")
 parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS)
 parser.add_argument("--stresses", nargs="+", choices=STRESSES, default=STRESSES)
 parser.add_argument("--timing", nargs="+", default=[], metavar="KEY=VALUE", help="lines of the table [timing]")

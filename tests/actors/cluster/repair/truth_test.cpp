@@ -232,6 +232,29 @@ TEST_P(Truth, TheDeathOfANodeMakesNoOtherNodeUnready) {
     for (const auto* name : {"b", "c", "d"}) ASSERT_EQ(run.console.unready_reason(name), "") << i;
 }
 
+TEST(Readiness, AFollowerThatFallsBehindUnderLoadIsUnreadyOnlyDuringALongSnapshot) {
+  auto options = options_for(raft_pattern, 3, 1);
+  options.priorities = {{"a", 2}};
+  options.configure = [](cluster_config& config) {
+    config.log.retain_bytes = 0;
+    config.log.snapshot_bytes = config.log.segment_bytes = 64u << 10;
+  };
+  operated_cluster run{options};
+  const auto has_reached = [&](coverage_point mark) {
+    return run.world.coverage().count(mark) > 0;
+  };
+  run.node("c").disk().hang();
+  for (int i = 0; i < 2000 && !has_reached(coverage_point::snapshot_transfer_started); ++i)
+    ASSERT_EQ(run.change_blob<courier::Add>(i), "");
+  ASSERT_TRUE(has_reached(coverage_point::snapshot_transfer_started));
+  run.world.run_for(1s);
+  EXPECT_EQ(run.console.unready_reason("c"), "");
+  run.world.run_for(2 * options.timing.request_timeout);
+  EXPECT_THAT(run.console.unready_reason("c"), HasSubstr("catching up"));
+  run.node("c").disk().unhang();
+  EXPECT_EQ(run.await([&] { return run.console.unready_reason("c"); }), "");
+}
+
 TEST_P(Truth, TheSignalsFollowTheResponsesWhileAllDisksHang) {
   operated_cluster run{options_for(GetParam(), 3, 1)};
   for (const auto& name : run.world.nodes()) run.node(name).disk().hang();

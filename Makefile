@@ -25,7 +25,7 @@ FUZZ_SECONDS ?= 600
 SWARM_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps configured build run install package check-deploy $(PROGRAMS) test soak swarm docs sanitize fuzz mutants bench format tidy clean
+.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) test soak swarm docs sanitize fuzz mutants bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
@@ -37,6 +37,7 @@ help:
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX)"
 	@echo "make package   build the Debian packages into $(BUILD)/packages"
 	@echo "make check-deploy  check the packages, the systemd unit, the Dockerfile and the Helm chart (needs root)"
+	@echo "make check-upgrade  upgrade a cluster from the last frozen formats, or FROM=commit, under load and back"
 	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
@@ -89,6 +90,16 @@ package:
 check-deploy: package
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
 	@tests/system/deploy/check.py $(BUILD)
+
+# Needs the history of the repository, which a shallow clone lacks.
+FROM = $(shell git log -1 --format=%H --diff-filter=A -- 'tests/data/formats/*/cluster.tar.xz')
+check-upgrade: configured
+	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || { echo "make check-upgrade needs a full git clone"; exit 1; }
+	@[ -e $(BUILD)-frozen ] || git clone -q --shared . $(BUILD)-frozen
+	@commit=$$(git rev-parse --verify '$(FROM)^{commit}') && git -C $(BUILD)-frozen checkout -q --detach $$commit
+	@$(MAKE) -s -C $(BUILD)-frozen configured BUILD=build WERROR=OFF
+	@for each in $(BUILD) $(BUILD)-frozen/build; do cmake --build $$each -j $(JOBS) --target archive || exit 1; done
+	@tests/system/formats/upgrade_test.py $(BUILD)-frozen/build/tests/archive $(BUILD)/tests/archive
 
 # Tests of real processes mostly wait, so ctest runs two more tests than there are cores.
 run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 2))
@@ -165,4 +176,4 @@ tidy: deps
 	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
 
 clean:
-	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy
+	@rm -rf $(BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy $(BUILD)-frozen

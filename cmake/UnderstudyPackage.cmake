@@ -48,7 +48,7 @@ install(DIRECTORY ${staged_headers} DESTINATION include)
 configure_package_config_file(cmake/understudyConfig.cmake.in
                               ${CMAKE_BINARY_DIR}/understudyConfig.cmake
                               INSTALL_DESTINATION ${package_dir})
-# Before 1.0, a minor version may change everything.
+# Before 1.0, a minor version may change the API.
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/understudyConfigVersion.cmake
                                  COMPATIBILITY SameMinorVersion)
 install(FILES ${CMAKE_BINARY_DIR}/understudyConfig.cmake

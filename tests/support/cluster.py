@@ -161,7 +161,7 @@ class Cluster:
         """Like wait_for(), but treats an OSError of `condition` as false, and fails at once if a node has exited."""
 
         def holds():
-            if exited := [node for node, process in self.processes.items() if process.poll() is not None]:
+            if exited := [node for node, process in self.processes.copy().items() if process.poll() is not None]:
                 raise RuntimeError(f"node {exited[0]} exited while waiting for {what}")
             with contextlib.suppress(OSError):
                 return condition()

@@ -60,6 +60,6 @@ understudy_test_run(repair_resources LABEL net COST 55
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/resources_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 set_tests_properties(repair_resources PROPERTIES SKIP_RETURN_CODE 77)
 
-foreach(folder dashboard determinism docs metrics package soak)
+foreach(folder dashboard determinism docs formats metrics package soak)
   add_subdirectory(${folder})
 endforeach()

@@ -8,7 +8,7 @@
 
 namespace understudy {
 
-/// The major version. While the major version is 0, a new minor version may change everything.
+/// The major version. While the major version is 0, a new minor version may change the API.
 inline constexpr int version_major = 0;
 /// The minor version.
 inline constexpr int version_minor = 1;

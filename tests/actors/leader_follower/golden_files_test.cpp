@@ -2,11 +2,9 @@
 // tests fail when a file format changes.
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/recovery/truncation_journal.hpp"
-#include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/posix/live_disk.hpp"
-#include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
@@ -16,8 +14,6 @@
 
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
-#include <span>
 
 namespace understudy::test {
 
@@ -172,112 +168,6 @@ TEST_F(GoldenFiles, ContainIdentityMembersAndLosses) {
 TEST_F(GoldenFiles, ContainClusterIdAndPartitionCount) {
   EXPECT_EQ(load_cluster_id(*disk_), cluster_id{0xc1d});
   EXPECT_EQ(*stored_partition_count(*disk_, "tags/replicas"), 8u);
-}
-
-// -- the generator of the golden directory
-
-std::string sample_entry(std::uint64_t index, std::uint64_t term, const std::string& key,
-                         const std::string& value) {
-  entry_content content;
-  content.created_ms = 1'700'000'000'000 + static_cast<std::int64_t>(index);
-  content.leader = {2};
-  content.changes.push_back({change_kind::put, key, value});
-  content.sessions.push_back({{7}, {1}});
-  content.outcomes.push_back({{7}, {index}, "reply " + std::to_string(index)});
-  auto& request = content.async_requests.emplace_back();
-  request.changes_end = 1;
-  request.type = 0xfeed;
-  content.async_bodies = "put " + key + " " + value;
-  content.async_bodies.resize(16);
-  request.body_end = content.async_bodies.size();
-  return std::string{*encode_entry({index}, {term}, content).bytes};
-}
-
-std::string sample_segment(const segment_name& name) {
-  std::string bytes;
-  const auto add = [&](record_kind kind, std::uint64_t index, std::uint64_t term,
-                       std::uint64_t commit = 0, std::string_view payload = {}) {
-    const auto at = bytes.size();
-    bytes.resize(at + log_record_bytes(payload.size()));
-    encode_record(log_record{kind, index, {term}, {commit}, std::as_bytes(std::span{payload})},
-                  {name.seed(), at, at}, reinterpret_cast<std::byte*>(bytes.data() + at));
-  };
-  std::string header(segment_header_payload_bytes, '\0');
-  encode_segment_header({1, 0, {0}, {0}}, reinterpret_cast<std::byte*>(header.data()));
-  add(record_kind::segment, 0, 0, 0, header);
-  add(record_kind::vote, 1, 1);
-  add(record_kind::reset, 2, 1, 2);
-  add(record_kind::entry, 3, 1, 2, sample_entry(3, 1, "z", "cut off"));
-  add(record_kind::truncate, 2, 1);
-  add(record_kind::vote, 2, 2);
-  add(record_kind::entry, 3, 2, 2, sample_entry(3, 2, "z", "3"));
-  add(record_kind::entry, 4, 2, 3, sample_entry(4, 2, "w", "4"));
-  return bytes + std::string(64, '\0');
-}
-
-std::string sample_snapshot() {
-  const snapshot_info info{.id = {{2}, {1}, 0x5a17}, .consistent_index = {2}, .records = 2};
-  client_sessions sessions;
-  sessions.open_or_advance({7}, {1}, {1});
-  epoch_history epochs;
-  for (std::uint64_t i = 1; i <= 2; ++i) {
-    sessions.record({7}, {i}, "reply " + std::to_string(i), {i});
-    epochs.record({1}, {i});
-  }
-  const group_configuration members{{1},
-                                    {{{1}, "a", member_kind::voter},
-                                     {{2}, "b", member_kind::voter},
-                                     {{3}, "c", member_kind::learner}}};
-  auto bytes = encode_snapshot_prefix(info, sessions, epochs, members);
-  const auto at = begin_block(bytes);
-  encode_record("x", "1", bytes);
-  encode_record("y", "2", bytes);
-  end_block(info.id, snapshot_block_kind::records, bytes, at, at);
-  encode_snapshot_end(info, bytes, bytes.size());
-  return bytes;
-}
-
-loss sample_loss() {
-  loss lost;
-  lost.key = {{1}, {3}, 0};
-  lost.service = "kv";
-  lost.origin_node = lost.node = "a";
-  lost.reason = "leader b of epoch 2 does not have it";
-  lost.executed_at_ms = 1000;
-  lost.lost_at_ms = 2000;
-  lost.session = {9};
-  lost.sequence = {3};
-  lost.keys = {"z"};
-  lost.type = 0xfeed;
-  lost.body = "put z cut off   ";
-  return lost;
-}
-
-TEST(GoldenFilesGenerator, DISABLED_Regenerate) {
-  const auto root = golden_directory();
-  std::filesystem::remove_all(root);
-  auto disk = live_disk::open_directory(root);
-  ASSERT_TRUE(disk) << disk.error().text;
-  ASSERT_TRUE(claim_directory(**disk, "demo", "a"));
-  ASSERT_TRUE(store_cluster_id(**disk, {0xc1d}));
-  ASSERT_TRUE(ensure_partition_count(**disk, "tags", 8, "tags/replicas"));
-  for (const auto* folder : {"/kv/log", "/kv/snapshots", "/kv/losses"})
-    std::filesystem::create_directories(root + folder);
-  const auto write = [&](const std::string& path, const std::string& bytes) {
-    std::ofstream{root + "/" + path, std::ios::binary} << bytes;
-  };
-  const segment_name segment{1, 0x5eed};
-  write(path_in("kv/log", segment), sample_segment(segment));
-  write("kv/snapshots/0000000000000002-0000000000005a17.installed", sample_snapshot());
-  ASSERT_TRUE(store_recovery_state(**disk, "kv/MANIFEST",
-                                   {.kind = recovery_kind::recovering,
-                                    .disk_id = 0xd15c,
-                                    .initial_members = {{{1}, 0xd15c}, {{2}, 0xd25c}},
-                                    .votes_intact = true}));
-  loss_writer journal{*disk, "kv/losses", loss_file_kind::losses, 1 << 20};
-  const std::vector<std::string> entries{encode(sample_loss())};
-  ASSERT_TRUE(journal.append(entries));
-  std::filesystem::remove(root + "/lock");
 }
 
 }  // namespace

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""Upgrades a cluster node by node under load, and back. Every call must succeed, and its work must end.
+
+Usage: upgrade_test.py OLD_ARCHIVE_PROGRAM NEW_ARCHIVE_PROGRAM      `make check-upgrade` builds both programs
+"""
+
+import concurrent.futures
+import itertools
+import pathlib
+import sys
+import threading
+
+sys.dont_write_bytecode = True
+from archive import SERVICES, WITH_LEADER, Archive
+
+ROUNDS_PER_PHASE = 10
+PADDING = "x" * 30_000  # The rounds of one phase overrun the retained log, so a node returns by a snapshot.
+
+
+class Client:
+    """Starts work in one service, at each of the `serving` nodes in turn."""
+
+    def __init__(self, cluster, service, serving):
+        self.cluster, self.service, self.serving, self.rounds = cluster, service, serving, 0
+
+    def run(self, stopped):
+        while not stopped.wait(0.2):
+            node, key = (nodes := sorted(self.serving))[self.rounds % len(nodes)], f"job{self.rounds}"
+            self.cluster.call(f"{self.service}/ledger/{key}/Start", {"delayMs": 2000}, node=node)
+            self.cluster.call(f"{self.service}/ledger/{key}/Add", {"name": PADDING, "amount": 1}, node=node)
+            self.rounds += 1
+
+    def check(self):
+        for key in (f"job{i}" for i in range(self.rounds)):
+            self.cluster.expect_work_done(self.service, key)
+            for node in "abc":
+                self.cluster.expect(f"{self.service}/{key} at {node}", lambda: self.cluster.ledger(self.service, key, node).get("total"), 1)
+
+
+def upgrade_and_return(cluster, programs, serving, run_phase):
+    for number, (program, node) in enumerate(itertools.product(programs, "abc")):
+        trips = [(f"{service}/trip/trip{number}/Start", f"{service}/gate/trip{number}/Open") for service in WITH_LEADER]
+        for start, _ in trips:
+            cluster.call(start, {}, start, status=202)
+        serving.remove(node)
+        run_phase()
+        cluster.stop(node)
+        run_phase()
+        cluster.program = program
+        cluster.start(node)
+        cluster.wait_until_ready()
+        serving.add(node)
+        for start, release in trips:
+            cluster.call(release, {}, node=node)
+            cluster.expect(start, lambda: cluster.call(start, {}, start, node=node), {"text": "done"})
+        run_phase()
+        print(f"node {node} runs {program}", flush=True)
+
+
+def main(old, new):
+    with Archive(old) as cluster, concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
+        cluster.start("abc")
+        cluster.wait_until_healthy("a")
+        serving, stopped = set("abc"), threading.Event()
+        clients = [Client(cluster, service, serving) for service in SERVICES]
+        runs = [pool.submit(each.run, stopped) for each in clients]
+
+        def run_phase():
+            for client, run, goal in [(client, run, client.rounds + ROUNDS_PER_PHASE) for client, run in zip(clients, runs)]:
+                cluster.wait_until(f"calls to {client.service}", lambda: run.result() if run.done() else client.rounds >= goal)
+
+        try:
+            upgrade_and_return(cluster, [new, old], serving, run_phase)
+        finally:
+            stopped.set()
+        for client, run in zip(clients, runs):
+            run.result()
+            client.check()
+        cluster.expect("the end of all work", cluster.pending, set())
+        cluster.wait_until_healthy("a")
+        print(f"{sum(each.rounds for each in clients)} jobs have ended")
+
+
+main(*(pathlib.Path(each).resolve() for each in sys.argv[1:]))

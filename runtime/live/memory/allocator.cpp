@@ -27,13 +27,17 @@ std::atomic<bool> retains_freed_memory{true};
 void retain_freed_memory(bool retains) {
   retains_freed_memory = retains;
 #ifdef MI_MALLOC_VERSION
-#if MI_MALLOC_VERSION <= 210
-  constexpr mi_option_t options[] = {mi_option_decommit_delay, mi_option_segment_decommit_delay};
-#else
-  constexpr mi_option_t options[] = {mi_option_purge_delay};
-#endif
   if (mi_option_set == nullptr) return;
-  for (const auto option : options) mi_option_set(option, retains ? 5000 : 25);
+  const long delay_ms = retains ? 5000 : 25;
+#if MI_MALLOC_VERSION <= 210
+  mi_option_set(mi_option_decommit_delay, delay_ms);
+  // mi_collect(true) unmaps the cached segments, although another thread may still be reading one
+  // from the list of abandoned segments. That thread then crashes. Only without a delay does
+  // mimalloc wait for such readers before it caches a segment.
+  mi_option_set(mi_option_segment_decommit_delay, 0);
+#else
+  mi_option_set(mi_option_purge_delay, delay_ms);
+#endif
 #endif
 }
 

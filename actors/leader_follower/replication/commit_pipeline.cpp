@@ -187,8 +187,11 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   const auto& s = self_->state;
   if (reply.frames.empty()) return;
   if (reply.index.is_none()) return send_pending_reply(self_, reply);
-  // The local disk alone does not suffice if another leader may have been elected.
-  if (reply.mode == acknowledgement::async && s.rounds.is_unconfirmed_after_pause(self_->now()))
+  // The local disk alone does not suffice if another leader may have been elected. Nor does it
+  // while the followers respond but store nothing, because the writes that a failover loses would
+  // have no bound.
+  if (reply.mode == acknowledgement::async &&
+      (s.rounds.is_unconfirmed_after_pause(self_->now()) || s.quorum_loss.cannot_commit()))
     reply.mode = acknowledgement::quorum;
   // Entries of earlier epochs are known to be committed only once this epoch's first entry is
   // committed (Raft thesis, 6.4).

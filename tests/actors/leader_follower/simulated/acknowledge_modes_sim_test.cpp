@@ -168,6 +168,20 @@ TEST_F(AcknowledgeModes, RequestCanDemandStrongerModeThanService) {
   cluster->finish();  // Verifies that no quorum write was lost.
 }
 
+TEST_F(AcknowledgeModes, AsyncStopsAcknowledgingWhileNothingCommits) {
+  start(async);
+  for (const auto& name : cluster->sim().nodes())
+    if (name != cluster->leader()) cluster->sim().node(name).disk().hang();
+  cluster->sim().run_for(6s);
+  const auto before = writes_done();
+  cluster->sim().run_for(2s);
+  EXPECT_EQ(writes_done(), before);
+  cluster->sim().heal_all();
+  cluster->sim().run_for(2s);
+  EXPECT_GT(writes_done(), before);
+  cluster->finish();
+}
+
 // The followers' disks hang, but the followers still confirm the leadership. An async write
 // completes. A quorum read that observes this write must wait for the commit, because the next
 // leader could lack the write (Raft thesis, 6.4).

@@ -31,7 +31,8 @@ bool log_backlog::is_refusing() {
 /// A short backlog that waits for long is no overload, but a slow disk. Large writes stop at half
 /// of the room for new writes, so that they do not crowd out the small ones.
 bool log_backlog::admits_write(std::size_t bytes) const {
-  if (memory_.bytes() > replica_share_bytes &&
+  constexpr std::size_t short_bytes_max = 1u << 20;  // One full batch of entries.
+  if (!records_.empty() && memory_.account().held(memory_use::log_writes) > short_bytes_max &&
       clock_->now() - records_.front().appended_at > wait_max_)
     return false;
   return fits(bytes, bytes > replica_share_bytes ? 4 : 2);

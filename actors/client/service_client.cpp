@@ -44,10 +44,12 @@ bool has_own_demands(const pending_batch& batch, message::Reason reason) {
 /// whether a group serves, because reads still succeed on a disk that hangs.
 void report_outcome(const node_context& node, const std::string& group, const pending_batch& batch,
                     const outcome& result) {
-  using enum message::Reason;
+  using message::Reason;
   const auto reason = result.reason;
-  const bool lacks_room = reason == OUT_OF_MEMORY || reason == DISK_FULL || reason == OVERLOADED;
-  const bool is_silent = reason == TIMED_OUT || reason == NO_LEADER || reason == UNREACHABLE;
+  const bool lacks_room = reason == Reason::OUT_OF_MEMORY || reason == Reason::DISK_FULL ||
+                          reason == Reason::OVERLOADED;
+  const bool is_silent =
+      reason == Reason::TIMED_OUT || reason == Reason::NO_LEADER || reason == Reason::UNREACHABLE;
   if (!is_silent && !batch.read_only) node.failures->record_response(group);
   // The metadata group, a restore and a freeze have findings of their own.
   if (!(is_silent || lacks_room) || group == metadata_group_name || is_marker_reason(result.text) ||

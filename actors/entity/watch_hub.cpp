@@ -159,9 +159,9 @@ bool ends_watch(const repeated_read& read, const call_outcome& result) {
 /// Returns false for a failure that may concern only one read, such as an overload of its user or
 /// an unknown field in its request. One client must not make the watches of others stale.
 bool has_lost_contact(const call_outcome& result) {
-  using enum message::Reason;
-  return result.reason == NO_LEADER || result.reason == UNREACHABLE || result.reason == TIMED_OUT ||
-         result.reason == STOPPING;
+  using message::Reason;
+  return result.reason == Reason::NO_LEADER || result.reason == Reason::UNREACHABLE ||
+         result.reason == Reason::TIMED_OUT || result.reason == Reason::STOPPING;
 }
 
 class watch_hub final : public node_actor {

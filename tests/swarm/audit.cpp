@@ -70,13 +70,14 @@ class inbox_reader {
 /// Only the steps in `not_undone` may stay without their undo.
 const char* check_abandoned_journey(const std::set<Order::Action>& actions,
                                     kj::FunctionParam<std::size_t(mark_kind)>& count) {
-  using enum Order::Action;
+  using Action = Order::Action;
   const auto reserved = count(mark_kind::reserved);
   const auto released = count(mark_kind::released);
   if (reserved > 1 || released > reserved) return "a child's step or its undo has not run once";
-  if (actions.contains(SHIP) && (actions != std::set{CHARGE, SHIP} || reserved == released))
+  if (actions.contains(Action::SHIP) &&
+      (actions != std::set{Action::CHARGE, Action::SHIP} || reserved == released))
     return "a step before a final step is missing or undone";
-  if (actions.contains(CHARGE) && !actions.contains(REFUND) &&
+  if (actions.contains(Action::CHARGE) && !actions.contains(Action::REFUND) &&
       count(mark_kind::pay_not_undone) == 0)
     return "an abandoned flow does not report a missing refund";
   return reserved > released && count(mark_kind::deliver_not_undone) == 0
@@ -87,7 +88,7 @@ const char* check_abandoned_journey(const std::set<Order::Action>& actions,
 /// Returns the promise of a flow that the journey `id` has broken, or null.
 const char* check_journey(std::uint64_t id, const recorded_job& job, deployment& cluster,
                           kj::FunctionParam<std::size_t(mark_kind)> count) {
-  using enum Order::Action;
+  using Action = Order::Action;
   const auto& actions = cluster.outside.actions[id];
   const auto done = count(mark_kind::done);
   const auto failed = count(mark_kind::failed);
@@ -101,10 +102,10 @@ const char* check_journey(std::uint64_t id, const recorded_job& job, deployment&
   if (abandoned == 1 && job.may_be_abandoned) return check_abandoned_journey(actions, count);
   if (abandoned == 1 && !cluster.outside.has_run_second_version)
     return "a flow is abandoned without a missing step";
-  if (failed == 0 && actions != std::set{CHARGE, SHIP})
+  if (failed == 0 && actions != std::set{Action::CHARGE, Action::SHIP})
     return "a flow is neither undone nor paid and shipped";
-  if (failed == 1 && actions.contains(SHIP)) return "a failed flow has shipped";
-  if (failed == 1 && actions.contains(CHARGE) && !actions.contains(REFUND))
+  if (failed == 1 && actions.contains(Action::SHIP)) return "a failed flow has shipped";
+  if (failed == 1 && actions.contains(Action::CHARGE) && !actions.contains(Action::REFUND))
     return "a refund is lost";
   const auto reserved = count(mark_kind::reserved);
   return reserved > 1 || reserved != count(mark_kind::released) + 1 - failed

@@ -30,7 +30,8 @@ bool lacks_step(const detail::receiver_info& entity, std::string_view stored_nam
 }
 
 std::string find_unknown_step(const detail::receiver_info& entity, message::Flow::Reader flow) {
-  if (!is_unfinished(flow)) return {};
+  // Once finished() is due, no step or undo runs any more, and an operator can fail none.
+  if (!is_unfinished(flow) || flow.getDue() == message::Flow::Function::FINISHED) return {};
   for (const auto each : flow.getSteps())
     if (!is_settled(each) && !each.getIsGivenUp() &&
         lacks_step(entity, each.getName().cStr(),

@@ -117,7 +117,7 @@ bool step_runner::is_unknown(const started_step& step) const {
 }
 
 bool step_runner::is_blocked() const {
-  return is_unfinished() &&
+  return is_unfinished() && due_ != function::FINISHED &&
          std::ranges::any_of(steps_, [this](const auto& each) { return is_unknown(each); });
 }
 

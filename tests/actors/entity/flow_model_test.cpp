@@ -451,6 +451,19 @@ TEST_F(Flow, WaitsAloneAndInOrderForAVersionWithItsStep) {
   EXPECT_EQ(story(), "run 0, run 1, done, later");
 }
 
+TEST_F(Flow, FinishesAlthoughARollbackLacksOneOfItsCompletedSteps) {
+  shop_.bounds.message_bytes = 512;  // finished() then needs a continuation.
+  start({{}, {}, {}});
+  const auto is_finishing = [&] {
+    const us::entities::stored_record<us::message::EntitySummary> summary{
+        shop_.hidden.get(section::summary, shop_.names(section::summary).at(0))};
+    return summary->getFlow().getDue() == us::message::Flow::Function::FINISHED;
+  };
+  while (!is_finishing()) ASSERT_TRUE(shop_.deliver() || shop_.run_effect(attempt::done));
+  release({0, 1});
+  EXPECT_EQ(story(), "run 0, run 1, run 2, done");
+}
+
 TEST_F(Flow, WaitsForAVersionWithItsUndo) {
   start({{}, {.does = work::signal, .has_undo = false}});
   shop_.settle();

@@ -55,12 +55,13 @@ void gateway_client::flush(const std::string& name) {
     for (auto& each : waiting.requests) each.callback = deliver_in(host_, std::move(each.callback));
     return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests)});
   }
-  const auto late = std::ranges::stable_partition(waiting.requests, [&](const auto& each) {
+  const auto end = waiting.requests.end();
+  const auto late = std::stable_partition(waiting.requests.begin(), end, [&](const auto& each) {
     return host_.now() - waiting.since <
            detail::shortened_timeout(host_.node().timing.request_timeout, each.options.timeout);
   });
-  const std::vector<execute_request> expired{late.begin(), late.end()};
-  waiting.requests.erase(late.begin(), late.end());
+  const std::vector<execute_request> expired{late, end};
+  waiting.requests.erase(late, end);
   if (waiting.requests.empty())
     queues_.erase(name);
   else

@@ -50,13 +50,13 @@ assignment frozen_assignment(const cluster_view& view, const lost_group& group,
   if (!empty_replica.is_none() && !current.involves(empty_replica))
     replicas.push_back(empty_replica);
   // The first of several equal logs is kept, and its node must lead.
-  std::ranges::stable_partition(
-      replicas, [&](node_id node) { return !is_barred_from_leading(view, group, node); });
+  std::stable_partition(replicas.begin(), replicas.end(),
+                        [&](node_id node) { return !is_barred_from_leading(view, group, node); });
   // The replicas become voters in this order, and witnesses must never be a majority.
-  const auto witnesses = std::ranges::stable_partition(replicas, [&](node_id node) {
+  const auto witnesses = std::stable_partition(replicas.begin(), replicas.end(), [&](node_id node) {
     return group.name == metadata_group_name || !view.find(node)->is_witness;
   });
-  if (const auto others = replicas.size() - witnesses.size(); others > 0)
+  if (const auto others = static_cast<std::size_t>(witnesses - replicas.begin()); others > 0)
     replicas.resize(std::min(replicas.size(), 2 * others));
   auto frozen = forced_assignment(current, std::move(replicas), {}, view.version);
   frozen.step = move_step::frozen;

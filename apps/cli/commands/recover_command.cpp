@@ -127,7 +127,7 @@ status send_plan(const cluster_config& config, const metadata::recovery_plan& pl
     if ((*response).status == 200) return done{};
     if ((*response).status != 409 || i == loading_surveys_max)
       return failure{errc::invalid_input, explanation_in(*response)};
-    std::ranges::rotate(nodes, nodes.begin() + 1);
+    std::rotate(nodes.begin(), nodes.begin() + 1, nodes.end());
   }
 }
 

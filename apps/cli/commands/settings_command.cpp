@@ -19,8 +19,8 @@ namespace understudy {
 
 text_store cluster_store(const discovered_cluster& found, store_options options) {
   auto nodes = admin_nodes(found.config);
-  std::ranges::stable_partition(nodes,
-                                [&](const auto* each) { return each->name == found.contact; });
+  std::stable_partition(nodes.begin(), nodes.end(),
+                        [&](const auto* each) { return each->name == found.contact; });
   const std::string path{options.is_users ? users_path : settings_path};
   const auto call = [&found, nodes, path](const http_request& request, auto reply) -> status {
     const auto response = call_first_reachable(

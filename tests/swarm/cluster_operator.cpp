@@ -395,8 +395,11 @@ void cluster_operator::follow_advice() {
       cluster_.members().size() <= machines_max &&
       (status.starts_with("unavailable") || lacks_successor(*cluster_.view())) &&
       (status.find("add one with run --join") != status.npos ||
-       status.find("join another node first") != status.npos))
-    return add_node(false);
+       status.find("join another node first") != status.npos)) {
+    const auto before = cluster_.machines.size();
+    add_node(false);
+    if (cluster_.machines.size() > before) return;
+  }
   for (auto& [name, host] : cluster_.machines) {
     auto& keys = host.file.nodes.at(name);
     const bool is_named =

@@ -158,6 +158,10 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
     return !each.error.empty() && (verdict.level != health_level::healthy ||
                                    (node && node->membership == node_membership::active));
   });
+  // The probes cover only the services of the first version.
+  if (verdict.level == health_level::unavailable && verdict.reason.starts_with("counter ") &&
+      !serves_counter(cluster))
+    return {};
   if (verdict.level == health_level::unavailable)
     return failed == probes.end() && !lacks_address(cluster) && !is_flapping(cluster)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason

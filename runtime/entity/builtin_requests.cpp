@@ -21,6 +21,8 @@ using message::OutboxRequest;
 /// reply.
 constexpr std::size_t dead_letters_listed_max = 100;
 constexpr std::size_t events_per_reply_max = 8;
+/// How much a clock that goes back may prolong a backup's pause of three request timeouts.
+constexpr std::chrono::minutes pause_clock_tolerance{1};
 
 template <class Range>
 void set_records(OutboxReply::Builder reply, const Range& all) {
@@ -118,7 +120,10 @@ class outbox_step {
   bool is_delivery_paused() {
     const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
     if (!pause.exists() || mutant(bug::backup_without_pause)) return false;
-    if (view_.now_ms() < pause->getUntilMillis()) return true;
+    // A clock that was a day ahead and has been corrected must not pause the delivery for a day.
+    const std::chrono::milliseconds remaining{pause->getUntilMillis() - view_.now_ms()};
+    const auto remaining_max = 3 * host_.node().timing.request_timeout + pause_clock_tolerance;
+    if (remaining.count() > 0 && remaining <= remaining_max) return true;
     outbox_.erase(section::pause, "");
     return false;
   }

@@ -114,6 +114,20 @@ void expect_items(backup_cluster& cluster, std::uint64_t count) {
   EXPECT_FALSE(cluster.has_logged("ignores message"));
 }
 
+TEST(DeliveryPause, DoesNotWaitForAClockThatHasGoneBack) {
+  backup_cluster cluster{two_services(replication_pattern::leaderless, 1, 1)};
+  const auto jump = [&](std::chrono::hours by) {
+    for (const auto* name : {"a", "b", "c"}) cluster.node(name).clock().jump(by);
+    cluster.advance(5s);
+  };
+  jump(24h);
+  for (const auto* service : {"courier", "second"}) hold_messages(cluster, service);
+  jump(-24h);
+  emit_items(cluster);
+  cluster.advance(70s);
+  expect_items(cluster, 3);
+}
+
 // Source: apache/pulsar#299, where more partitions reorder the messages of a key. The second step
 // multiplies only the receivers' partitions, and the third step only those of the senders.
 TEST(MorePartitions, WaitingMessagesAreHandledOnceAndInOrder) {

@@ -282,12 +282,19 @@ class job_step {
          });
   }
 
+  /// Returns true if `request` was opened before this job was started. A request from the future
+  /// comes from the backup of a cluster whose clock was ahead.
+  bool precedes_job(StoredMessage::Reader request) const {
+    return request.getCreatedMillis() <= stored_.getCreatedMillis() ||
+           request.getCreatedMillis() > records_.records().now_ms();
+  }
+
   /// Takes few requests at a time, because each may run a handler.
   void close_requests() {
     walk(section::request, owner_at(stored_.getSender()), job_step_items_max / 32,
          [&](const std::string& name) {
            if (const stored_message request{records_.get(section::request, name)};
-               request.exists() && request->getCreatedMillis() <= stored_.getCreatedMillis())
+               request.exists() && precedes_job(*request))
              handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
                                      stored_.getFailure().cStr());
          });
@@ -390,8 +397,10 @@ void set_aside(outbox& records, StoredMessage::Reader pending) {
   records.put(section::aside, owner + sortable_hex(records.next_serial()),
               edited_copy(pending, [](auto) {}));
   records.save_serial();
+  // All further messages to the entity wait for this job. It is due by any clock, also by the
+  // earlier clock of a cluster into which a backup is restored.
   if (!records.get(section::job, resume_job_name(owner)))
-    put_job(records, resume_job_name(owner), Job::Kind::RESUME_ENTITY, records.records().now_ms());
+    put_job(records, resume_job_name(owner), Job::Kind::RESUME_ENTITY, /*due_ms=*/0);
 }
 
 void start_parking_effects(outbox& records) {

@@ -184,6 +184,7 @@ TEST(MorePartitions, MessagesThatAreSetAsideAndDeadLettersFollowTheirEntities) {
     return application;
   };
   backup_cluster old{{.partitions = 2}, without_notes};
+  old.advance(60s);  // The messages must not wait until the new cluster's clock has caught up.
   for (const auto& key : spread_keys()) {
     for (const bool as_note : {true, false, true}) old.emit(key, key, Behavior::ACCEPT, as_note);
     old.arm("failing " + key, 1, "", Behavior::REJECT);
@@ -325,6 +326,22 @@ TEST(MorePartitions, OpenRequestsTimersAndFlowsSurviveTwoMultiplications) {
   for (const auto part : {section::request, section::ticket, section::timer, section::effect,
                           section::sent, section::awaited, section::job, section::dead})
     EXPECT_EQ(left[part], 0) << static_cast<int>(part);
+}
+
+TEST(MorePartitions, AnOperatorCanFailARequestThatWasOpenedByALaterClock) {
+  flows_cluster old{1};
+  old.advance(60s);
+  const auto id = old.ask("desk", 600'000);
+  flows_cluster target{1};
+  ASSERT_EQ(target.restore(frozen_backup_of(old)), "");
+  call_each_partition<us::message::OperatorRequest>(target, "flows", [](auto request, auto) {
+    auto fail = request.initFail();
+    fail.setEntity("desk");
+    fail.setKey(us::data_of("desk"));
+    fail.setReason("given up");
+  });
+  target.advance(2s);
+  EXPECT_TRUE(late_reply(target.invoke<flows::Ask>("desk", "desk", id))->isCancelled());
 }
 
 TEST(MorePartitions, TablesFanOutsAndBroadcastsContinue) {

@@ -5,6 +5,7 @@
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
@@ -376,7 +377,8 @@ class backup_agent final : public node_actor {
         return out.setResumeDelivery(request.getAttemptId());
       auto pause = out.initPauseDelivery();
       pause.setBackupId(request.getAttemptId());
-      pause.setMillis(static_cast<std::uint32_t>(3 * node().timing.request_timeout / 1ms));
+      pause.setMillis(static_cast<std::uint32_t>(entities::delivery_pause_timeouts *
+                                                 node().timing.request_timeout / 1ms));
     };
     submit<message::OutboxRequest>(
         partition, /*read_only=*/false, fill, [on_result](const call_outcome& outcome) {

@@ -21,7 +21,7 @@ using message::OutboxRequest;
 /// reply.
 constexpr std::size_t dead_letters_listed_max = 100;
 constexpr std::size_t events_per_reply_max = 8;
-/// How much a clock that goes back may prolong a backup's pause of three request timeouts.
+/// How much a clock that goes back may prolong a backup's pause.
 constexpr std::chrono::minutes pause_clock_tolerance{1};
 
 template <class Range>
@@ -122,7 +122,8 @@ class outbox_step {
     if (!pause.exists() || mutant(bug::backup_without_pause)) return false;
     // A clock that was a day ahead and has been corrected must not pause the delivery for a day.
     const std::chrono::milliseconds remaining{pause->getUntilMillis() - view_.now_ms()};
-    const auto remaining_max = 3 * host_.node().timing.request_timeout + pause_clock_tolerance;
+    const auto remaining_max =
+        delivery_pause_timeouts * host_.node().timing.request_timeout + pause_clock_tolerance;
     if (remaining.count() > 0 && remaining <= remaining_max) return true;
     outbox_.erase(section::pause, "");
     return false;

@@ -12,6 +12,9 @@
 
 namespace understudy::entities {
 
+/// For how many request timeouts a backup may pause the delivery of messages.
+inline constexpr int delivery_pause_timeouts = 3;
+
 /// A handler for `service::request_type::run` that executes other requests of its own service, as
 /// the lab's write tracking does. bind_service() replaces `target` by the node's copy of the
 /// service, so that the handler can also execute calls of entities.

@@ -29,22 +29,30 @@ std::vector<detail::receiver_info> plain_actors_of(const app& application) {
   return all;
 }
 
+/// Returns the feature of `entity` that needs a single writer, with the reason, or null.
+const char* single_writer_feature(const detail::receiver_info& entity) {
+  return !entity.tables.empty()  ? "tables, whose rows would not be atomic with each other"
+         : !entity.steps.empty() ? "steps, which two replicas could both run"
+         : std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder)
+             ? "a handler with a responder, to which two replicas could reply differently"
+             : nullptr;
+}
+
+bool needs_exactly_once(const detail::receiver_info& entity) {
+  return entity.uses_messages && !entity.tolerates_repeats;
+}
+
 void validate_entity_pattern(const std::string& service, const detail::receiver_info& entity,
                              const service_config& settings) {
   if (settings.replication == replication_pattern::none)
     throw std::invalid_argument{
         "service " + service + " has the entity type " + entity.name +
         ", which needs stored state: choose another replication than \"none\""};
-  const char* feature =
-      !entity.tables.empty()  ? "tables, whose rows would not be atomic with each other"
-      : !entity.steps.empty() ? "steps, which two replicas could both run"
-      : std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder)
-          ? "a handler with a responder, to which two replicas could reply differently"
-          : nullptr;
+  const char* feature = single_writer_feature(entity);
   if (has_several_writers(settings) && feature != nullptr)
     throw std::invalid_argument{"service " + service + " has several writers, but " + entity.name +
                                 " has " + feature + ": use replication = \"leader-follower\""};
-  if (has_several_writers(settings) && entity.uses_messages && !entity.tolerates_repeats)
+  if (has_several_writers(settings) && needs_exactly_once(entity))
     throw std::invalid_argument{
         "service " + service + " has several writers, so the messages and timers of " +
         entity.name +
@@ -144,6 +152,13 @@ void observe_commit(const commit_event& event) {
 }
 
 }  // namespace
+
+bool allows_several_writers(const service& target) {
+  return std::ranges::none_of(target.receivers(), [](const detail::receiver_info& each) {
+    return each.kind == detail::receiver_kind::entity &&
+           (single_writer_feature(each) != nullptr || needs_exactly_once(each));
+  });
+}
 
 void validate_entities(const app& application, const cluster_config& config) {
   auto all = plain_actors_of(application);

@@ -5,6 +5,9 @@
 
 namespace understudy {
 
+/// Returns true if the entities of `target` can run under leader-leader and leaderless replication.
+bool allows_several_writers(const service& target);
+
 /// Checks the receivers of `application` against each other and against the replication patterns in
 /// `config`.
 /// @throws std::invalid_argument with one line that says what to change.

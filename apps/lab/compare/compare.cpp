@@ -1,5 +1,6 @@
 #include <understudy/lab.hpp>
 
+#include "actors/node/entity_setup.hpp"
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/parallel.hpp"
 #include "apps/lab/compare/real/baselines/baselines.hpp"
@@ -17,13 +18,10 @@ namespace understudy::compare {
 
 namespace {
 
-/// Returns false if the nodes would refuse to start, because `combo` can repeat the messages and
-/// timers of an entity that does not tolerate repeats.
+/// Returns false if the nodes would refuse to run the entities of `target` under `combo`.
 bool supports(const understudy::service& target, const combination& combo) {
   return combo.replication == replication_pattern::leader_follower ||
-         std::ranges::none_of(target.receivers(), [](const detail::receiver_info& each) {
-           return each.uses_messages && !each.tolerates_repeats;
-         });
+         allows_several_writers(target);
 }
 
 /// Returns the combinations that match the name filters, suit a service in `spec`, and can run on

@@ -284,5 +284,19 @@ TEST(Compare, TracksTheCallsOfEntities) {
   EXPECT_EQ(table.rows.size(), 2u) << "leader-leader replication can repeat the timer";
 }
 
+/// Has another state struct than timed_counter, so that it does not count as setting a timer.
+struct late_counter : entity<counter::Get> {
+  using requests = list<counter::Add>;
+  void on(counter::Add::Reader, responder<counter::Total>) {}
+};
+
+TEST(Compare, SkipsThePatternsUnderWhichANodeRefusesTheEntities) {
+  auto spec = counters({});
+  spec.service = [] { return service{"counter"}.add<late_counter>("late"); };
+  spec.name_filters = {leader_leader, leaderless_quorum};
+  EXPECT_THAT([&] { run(spec); },
+              testing::ThrowsMessage<std::invalid_argument>(HasSubstr("nothing to compare")));
+}
+
 }  // namespace
 }  // namespace understudy::compare

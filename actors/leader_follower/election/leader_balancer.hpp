@@ -21,7 +21,7 @@
 /// A node is eligible to lead if it is reachable, is in sync and has free disk space. The leader
 /// starts a transfer only after the preferred node has stayed eligible for a while, so a flapping
 /// node causes no transfers. Transfers of different partitions are staggered. A leader chosen by an
-/// operator is never moved.
+/// operator is moved only for the first criterion.
 ///
 /// Each attempt to transfer blocks requests for up to one election timeout. The delay before the
 /// next attempt therefore doubles after a failure. Without this backoff, a node that cannot take

@@ -112,9 +112,8 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
   auto violation = invariants_.check_replica(host.name(), host.start_count(), replica, world_.now(),
                                              host.paused() || is_busy);
   if (!violation) return std::nullopt;
-  damage.has_repeated_vote |= damage.has_lost_commits &&
-                              damage.faults.contains(fault_kind::disk_rollback) &&
-                              violation->find("two leaders") != std::string::npos;
+  damage.has_repeated_vote |=
+      damage.may_have_forked() && violation->find("two leaders") != std::string::npos;
   return damage.has_lost_commits ? std::nullopt : std::optional{*violation + suffix()};
 }
 

@@ -41,6 +41,11 @@ struct damage {
   /// The nodes that have lost their disk, and have not been ready since. The value is the time
   /// until which the disk may lose more.
   std::map<std::string, duration> recovering;
+
+  /// Returns true if a Raft group may have two histories (docs/operate/recovery.md).
+  bool may_have_forked() const {
+    return has_lost_commits && faults.contains(fault_kind::disk_rollback);
+  }
 };
 
 class deployment {

@@ -100,7 +100,13 @@ class trial {
   }
 
   simulation& world() { return cluster_.world(); }
-  bool is_void() const { return cluster_.damage.has_repeated_vote; }
+  /// Returns true if an undetectable disk rollback has forked the history, after which nothing is
+  /// promised. In the metadata group, a fork shows as two cluster views with the same version.
+  bool is_void(std::string_view finding) const {
+    return cluster_.damage.has_repeated_vote ||
+           (cluster_.damage.may_have_forked() &&
+            finding.find("and another node disagree about version") != finding.npos);
+  }
   std::string timeline() {
     return world().timeline().text(SIZE_MAX) +
            (restored_ ? restored_->world().timeline().text(SIZE_MAX) : "");
@@ -393,7 +399,7 @@ trial_result run_trial(const scenario& plan) {
     result.finding = error.what();
   }
   if (!running) return result;
-  if (running->is_void()) result.finding.clear();
+  if (running->is_void(result.finding)) result.finding.clear();
   result.coverage = running->world().coverage();
   if (!result.finding.empty()) result.timeline = running->timeline();
   return result;

@@ -1,5 +1,5 @@
 # make run    installs missing packages, builds the kv sample and starts three node processes on loopback
-# make test   installs missing packages, builds everything and runs all tests
+# make test   installs missing packages, builds and runs the tests
 # make help   lists all targets
 
 BUILD ?= build
@@ -25,11 +25,11 @@ FUZZ_SECONDS ?= 600
 SWARM_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) test soak swarm docs sanitize fuzz mutants bench format tidy clean
+.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) test soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
-	@echo "make test      build everything and run all tests"
+	@echo "make test      build and run the tests"
 	@echo "make soak      like make test, but with ten times the seeds in long sweeps, and with all variants of slow tests"
 	@echo "make swarm     simulate random clusters, work, faults and commands for SWARM_SECONDS=$(SWARM_SECONDS), or replay SEED=n"
 	@echo "make docs      build the API reference into $(BUILD)/reference"
@@ -41,7 +41,8 @@ help:
 	@echo "make sanitize  run the tests and fuzzers under AddressSanitizer and UBSan, then the tests under ThreadSanitizer"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
-	@echo "make bench     build and run the benchmarks"
+	@echo "make bench     measure the tables and the plot of docs/reference/performance.md, in about 20 minutes"
+	@echo "make benchmarks  build all programs of tests/bench into $(BUILD)/bench"
 	@echo "make format    run clang-format on all source files"
 	@echo "make tidy      run clang-tidy on all source files, and check that each header compiles alone"
 	@echo "make deps      install missing Debian packages"
@@ -151,15 +152,14 @@ mutants: deps
 	@cmake --build $(BUILD)-mutants -j $(JOBS) --target $$(tests/mutants/run.sh --programs)
 	@tests/mutants/run.sh $(BUILD)-mutants
 
-bench: build
-	@cmake/install-packages.sh wrk python3-matplotlib
+benchmarks: configured
+	@cmake/install-packages.sh wrk python3-matplotlib etcd-server libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
 	@cmake -S . -B $(BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(BUILD) -j $(JOBS)
-	@for program in $(BUILD)/bench/*; do echo "== $$program"; $$program || exit 1; done
-	@tests/bench/http/rate.sh $(BUILD)/bin
-	@tests/bench/entity/speed.py $(BUILD)
-	@tests/bench/entity/speed.py $(BUILD) --http-threads 4
-	@tests/bench/processes/speedup.py $(BUILD)
+
+# RESTATE is the directory of `npm install @restatedev/restate-server @restatedev/restate-sdk`. Without it, Restate is left out.
+bench: benchmarks
+	@tests/bench/report.py $(BUILD) $(if $(RESTATE),--restate $(RESTATE))
 
 format: deps
 	@$(SOURCES) | xargs clang-format -i

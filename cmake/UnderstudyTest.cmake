@@ -91,7 +91,7 @@ function(understudy_test_program name)
 endfunction()
 
 # understudy_benchmark(name SOURCES ... LINK ...)
-# Creates a benchmark executable if UNDERSTUDY_BENCHMARKS is set, as `make bench` does.
+# Creates a benchmark executable if UNDERSTUDY_BENCHMARKS is set, as `make benchmarks` does.
 if(UNDERSTUDY_BENCHMARKS)
   find_package(benchmark REQUIRED)
 endif()

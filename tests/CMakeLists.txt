@@ -1,5 +1,5 @@
 # messages/, runtime/, actors/ and apps/ mirror the source tree, and each of their folders is one test program. system/
-# tests real processes, the documentation and the package. bench/ holds the benchmarks, which `make bench` builds.
+# tests real processes, the documentation and the package. bench/ holds the benchmarks, which `make benchmarks` builds.
 include(UnderstudyTest)
 find_library(HIREDIS_LIBRARY hiredis REQUIRED)
 foreach(folder support messages runtime actors apps system swarm fuzz tidy)

@@ -1,4 +1,4 @@
-// The counter of race/ and the order of apps/orders, for Restate. Usage: node restate.mjs NPM_DIRECTORY PORT
+// The counter of apps/counter and the order of apps/orders, for Restate. Usage: node restate.mjs NPM_DIRECTORY PORT
 import { createRequire } from "node:module";
 
 // The SDK needs this function of Node.js 22.
@@ -10,8 +10,8 @@ Promise.withResolvers ??= () => {
 const [directory, port] = process.argv.slice(2);
 const { object, serve, TerminalError } = createRequire(`${directory}/`)("@restatedev/restate-sdk");
 
-const runner = object({
-  name: "runner",
+const counter = object({
+  name: "counter",
   handlers: {
     async Add(context, { amount }) {
       const value = amount + ((await context.get("value")) ?? 0);
@@ -46,4 +46,4 @@ const order = object({
   },
 });
 
-serve({ services: [runner, product, order], port: Number(port) });
+serve({ services: [counter, product, order], port: Number(port) });

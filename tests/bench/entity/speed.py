@@ -7,8 +7,6 @@ The entities are those of race/, which the script builds against an installation
 the whole measurement, and take turns. Node a leads every partition of the clusters with one partition, and gets the load.
 Requires wrk and redis-benchmark. A MODE selects another measurement:
 
-  --plot FILE.svg       draws latency against offered load; requires matplotlib and the target open_loop
-  --restate DIRECTORY   compares with Restate, after `npm install @restatedev/restate-server @restatedev/restate-sdk` in DIRECTORY
   --kv PROGRAM          compares kv with the kv of another commit
   --http-threads N      compares the CPU time of counter's calls with N HTTP threads and with one
   --tracing SAMPLE      compares calls with tracing at SAMPLE, such as 0.01, and without; the target is a ratio of 0.9
@@ -19,7 +17,6 @@ sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "support"))
 from cluster import Cluster
-from restate import running_restate
 
 RUNNER, ORDERS = "/api/v1/services/race/runner/", "/api/v1/services/orders/"
 AMOUNT, ORDER = '{"amount":1}', '{"sku":"tea","count":1,"total":20}'
@@ -58,14 +55,14 @@ def drain(cluster):
         json.loads(cluster.get(node, "/api/v1/status"))["outboxes"][0]["messages"] == 0 for node in "abc"))
 
 
-def wrk(cluster, path, body, clients, keys=100_000):
+def wrk(cluster, path, body, clients, keys=100_000, seconds=None):
     """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again."""
     script = cluster.directory / f"load{next(prefixes)}.lua"
     before, after = path.split("KEY")
     tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
                       "done = function(s, l) print('result', s.requests / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
-    output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{options.seconds}s", "-s", script, cluster.url("a")], text=True)
+    output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{seconds or options.seconds}s", "-s", script, cluster.url("a")], text=True)
     if re.search("Non-2xx|Socket errors", output):
         sys.exit("some requests failed:\n" + output)
     return [float(each) for each in output.split("result")[1].split()]
@@ -135,25 +132,6 @@ def print_table(race, stack):
 
 def compared(name, own, other):
     return {name: own, name + ", the other": other, name + ", ratio": own / other}
-
-
-def compare_with_restate(race, stack):
-    calls, orders, restate = map(stack.enter_context, (
-        running(race, "race"), running(options.build / "bin/orders", "orders"), running_restate(options.restate)))
-    for cluster in calls, orders:
-        wait_for_leaders(cluster)
-    restock(orders)
-    add = lambda: (wrk(calls, RUNNER + "KEY/Add", AMOUNT, 64)[0], wrk(restate, "/runner/KEY/Add", AMOUNT, 64)[0])
-
-    def place(clients, figure):
-        figures = wrk(orders, order_path(), ORDER, clients, 10**9), wrk(restate, order_path("/"), ORDER, clients, 10**9)
-        wrk(restate, order_path("/"), ORDER, 1, 10**9)  # Restate finishes the orders that wrk has left.
-        return [each[figure] for each in figures]
-
-    measure = lambda: (compared("calls, 64 clients, per second", *add()) | compared("one order, median, ms", *place(1, 1))
-                       | compared("orders, 64 clients, per second", *place(64, 0)))
-    measure()  # Warms up the compiler of Node.js.
-    print_rounds(measure)
 
 
 def compare_with_kv(stack):
@@ -231,38 +209,9 @@ def print_rounds(measure):
         print(f"{name:52} {text(statistics.median(values)):>8}  ({text(min(values))} to {text(max(values))})")
 
 
-def plot(race):
-    import matplotlib.pyplot as pyplot
-    pyplot.rcParams["svg.fonttype"] = "none"
-    figure, panels = pyplot.subplots(1, 2, figsize=(9, 3.2), layout="constrained")
-    cases = (("calls", race, "race", lambda: RUNNER + "KEY/Add", AMOUNT, 100_000), ("orders", options.build / "bin/orders", "orders", order_path, ORDER, 10**9))
-    for panel, (name, program, service, path, body, keys) in zip(panels, cases):
-        with running(program, service) as cluster:
-            wait_for_leaders(cluster)
-            if service == "orders":
-                restock(cluster)
-            highest = wrk(cluster, path(), body, 256, keys)[0]
-            rates, results = [round(highest * share) for share in (0.05, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 2.5)], []
-            for rate in rates:
-                drain(cluster)
-                load = [options.build / "tests/open_loop", path(), body, keys, rate, options.seconds, cluster.ports["a"]]
-                results.append(json.loads(subprocess.check_output(list(map(str, load)))))
-                print(name, rate, results[-1])
-        for field, label in (("p50_ms", "median"), ("p99_ms", "p99")):
-            panel.semilogy(rates, [each[field] for each in results], "o-", label=label)
-        panel.set(xlabel=f"offered {name} per second", ylabel="latency of successful attempts, ms")
-        panel.yaxis.set_major_formatter("{x:g}")
-        panel.minorticks_off()
-        right = panel.twinx()
-        right.set(ylabel="successful per second", ylim=(0, rates[-1]))
-        panel.legend(loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, frameon=False,
-                     handles=panel.lines[:] + right.plot(rates, [each["succeeded_per_s"] for each in results], "k:", label="successful"))
-    figure.savefig(options.plot, metadata={"Date": None, "Creator": None})
-
-
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(usage=__doc__)
-    for name in "build", "--plot", "--restate", "--kv":
+    for name in "build", "--kv":
         parser.add_argument(name, type=lambda text: pathlib.Path(text).resolve())
     parser.add_argument("--http-threads", type=int)
     parser.add_argument("--tracing", type=float)
@@ -277,7 +226,5 @@ if __name__ == "__main__":
             compare_http_threads(exits)
         elif options.tracing is not None:
             compare_with_tracing(build_race(), exits)
-        elif options.plot:
-            plot(build_race())
         else:
-            (compare_with_restate if options.restate else print_table)(build_race(), exits)
+            print_table(build_race(), exits)

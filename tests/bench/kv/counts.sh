@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Measures the cost of one write at the leader and at one follower of three kv nodes under a steady
-# load. If redis-server is installed, also measures a Redis master and replica. The modes "durable"
-# and "fast" are the same as in baselines.sh. Each load is measured in two windows:
+# load. If redis-server is installed, also measures a Redis master and replica. In the mode "durable",
+# a reply waits for two synced copies, and in the mode "fast" for none.
+# Each load is measured in two windows:
 # 1. Without tracing: writes per second, CPU time, and wake-ups (voluntary context switches from
 #    /proc). Wake-ups are reported for the busiest thread (the event loop) and for all other threads
 #    (in kv, mainly the log thread).

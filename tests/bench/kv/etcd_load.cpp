@@ -3,11 +3,11 @@
 // of clients times the pipeline depth. One thread with one completion queue sends the next call
 // when a response arrives.
 //
-// Usage: kv_etcd_load RUNS SECONDS [conns=2] [all] [load=LOAD] PORT...
+// Usage: kv_etcd_load RUNS SECONDS [conns=2] [all] [load=LOAD [read]] PORT...
 //
 // The ports are the client ports of the members. By default, all calls go to the leader, which
 // avoids forwarding. "all" spreads the connections over all members. "conns" sets the number of
-// connections, at most one per client. baselines.sh starts etcd and runs this program.
+// connections, at most one per client. report.py starts etcd and runs this program.
 #include "tests/bench/kv/etcd_kv.grpc.pb.h"
 #include "tests/bench/kv/load_series.hpp"
 
@@ -175,6 +175,8 @@ int run(int argc, char** argv) {
     const std::string word = argv[i];
     if (word == "all")
       all = true;
+    else if (word == "read")
+      options.read = true;
     else if (word.starts_with("conns="))
       connections = std::max<std::size_t>(std::strtoul(word.c_str() + 6, nullptr, 10), 1);
     else if (word.starts_with("load="))
@@ -183,7 +185,7 @@ int run(int argc, char** argv) {
       options.ports.push_back(static_cast<std::uint16_t>(std::atoi(argv[i])));
   }
   if (options.ports.empty()) {
-    std::printf("no ports of etcd given: tests/bench/kv/baselines.sh starts it and runs this\n");
+    std::printf("no ports of etcd given: tests/bench/report.py starts it and runs this\n");
     return 0;
   }
   options.seconds = std::atof(argv[2]);

@@ -11,10 +11,11 @@
 //   leaders      Uses leader-leader replication and writes to one leader.
 //   everywhere   Sends requests to all three nodes.
 //   load=64      Runs only SETs from 64 clients. load=50x16 means 50 clients at pipeline depth 16.
+//   read         With load=, sends GETs instead of SETs.
 //   wait         Sends WAIT 1 after each SET.
 //
 // With ports, the benchmark measures the servers that listen on the ports, such as redis-server.
-// baselines.sh uses this mode to compare kv with Redis.
+// report.py uses this mode to compare kv with Redis.
 #include "tests/bench/kv/load_series.hpp"
 #include "tests/support/process_cluster.hpp"
 
@@ -43,6 +44,8 @@ bench_options parse_arguments(int argc, char** argv) {
     const std::string word = argv[i];
     if (word == "wait")
       bench.load.wait = true;
+    else if (word == "read")
+      bench.load.read = true;
     else if (word == "async" || word == "all")
       bench.acknowledge = word;
     else if (word == "interval")

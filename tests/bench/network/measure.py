@@ -3,6 +3,7 @@
 
   slow-leader  The leader's syncs take 500 ms. When are nine of ten writes below 100 ms again?
   faults       One machine, one disk or the connections fail. How long do writes pause?
+  etcd         The same for three members of etcd with its default settings, and the faults that apply to it.
   catch-up     A replica catches up while clients write, compared with one TCP stream and with 1 ms.
   stability    Overload, and then 1 % loss on all links. How often does a leader change?
   memory       Disks hang or crawl under large writes. Does each node stay below memory_max?
@@ -13,9 +14,11 @@ and ss. The data is stored under TMPDIR. Exits with 1 if a target is missed.
 """
 
 import argparse
+import base64
 import concurrent.futures
 import contextlib
 import ctypes
+import http.client
 import itertools
 import json
 import os
@@ -167,16 +170,28 @@ def ask(stream, line):
     return stream.readline()
 
 
-@contextlib.contextmanager
 def writing(node):
-    """Runs clients that add keys at `node`. Yields a growing list of (end, seconds), where a failed write takes forever."""
+    """Runs clients that add keys at `node`. See repeating()."""
+
+    @contextlib.contextmanager
+    def connect():
+        with network.connect(node, "redis") as stream:
+            yield lambda key: ask(stream, f"SET {key} {'v' * 1024}") == b"+OK\r\n"
+
+    return repeating(connect)
+
+
+@contextlib.contextmanager
+def repeating(connect):
+    """Runs clients that write again and again. `connect` returns a context, whose value writes a key and returns true on success.
+    Yields a growing list of (end, seconds), where a failed write takes forever."""
     writes, stopped = [], threading.Event()
 
     def client(number):
-        with contextlib.suppress(OSError), network.connect(node, "redis") as stream:
+        with contextlib.suppress(OSError), connect() as write:
             while not stopped.wait(0.01):
                 started = now()
-                is_done = ask(stream, f"SET {number}:{started} {'v' * 1024}") == b"+OK\r\n"
+                is_done = write(f"{number}:{started}")
                 writes.append((now(), now() - started if is_done else float("inf")))
 
     for number in range(options.clients):
@@ -232,18 +247,57 @@ FAULTS = {
 }
 
 
+def longest_pause(inject, writes, seconds):
+    """Returns the longest interval without a successful write after `inject`, which is infinite unless the writes resume."""
+    inject()
+    started = now()
+    time.sleep(seconds)
+    times = sorted([started, *(at for at, took in writes if at > started and took < float("inf")), now()])
+    pauses = [end - start for start, end in zip(times, times[1:])]
+    return max(pauses) if pauses[-1] < 1 else float("inf")
+
+
 def faults():
     for profile, pattern, fault in itertools.product(options.profiles or ROUND_TRIP_MS, options.patterns or PATTERNS[:1], options.faults):
         with running(profile, pattern) as cluster:
             leader, follower = cluster.roles() if pattern == "leader-follower" else "ab"
             with writing(follower) as writes:
-                FAULTS[fault](cluster, leader, follower)
-                started = now()
-                time.sleep(options.seconds or 1.5 * REQUEST_TIMEOUT_S[profile])
-                times = sorted([started, *(at for at, seconds in writes if at > started and seconds < float("inf")), now()])
-        pauses = [end - start for start, end in zip(times, times[1:])]
-        yield (f"{profile}, {pattern}, {fault}: longest pause in s", max(pauses) if pauses[-1] < 1 else float("inf"),
-               1.1 * REQUEST_TIMEOUT_S[profile])
+                pause = longest_pause(lambda: FAULTS[fault](cluster, leader, follower), writes,
+                                      options.seconds or 1.5 * REQUEST_TIMEOUT_S[profile])
+        yield f"{profile}, {pattern}, {fault}: longest pause in s", pause, 1.1 * REQUEST_TIMEOUT_S[profile]
+
+
+def call_etcd(node, path, body):
+    """Returns the JSON of a successful response, or None. Gives up after 100 ms, because a member that has forwarded a write to a
+    dead leader waits for 7 s, however soon a new leader is elected."""
+    connection = http.client.HTTPConnection(host(node))
+    with contextlib.suppress(OSError, http.client.HTTPException), network.socket(node) as connection.sock:
+        connection.sock.settimeout(0.1)
+        connection.sock.connect((host(node), PORTS["admin"]))
+        connection.request("POST", path, json.dumps(body))
+        response = connection.getresponse()
+        return json.load(response) if response.status == 200 else None
+
+
+def etcd():
+    url = lambda node, port: f"http://{host(node)}:{PORTS[port]}"
+    is_leader = lambda node: (status := call_etcd(node, "/v3/maintenance/status", {})) and status.get("leader") == status["header"]["member_id"]
+    put = {"key": base64.b64encode(b"key").decode(), "value": base64.b64encode(bytes(1024)).decode()}
+    for fault in (each for each in options.faults if each in ("kill", "freeze", "silent")):
+        network.shape(round_trip_ms("lan"))
+        with Machines("etcd", "") as cluster:
+            for node in NUMBERS:
+                cluster.processes[node] = subprocess.Popen(
+                    [*network.wrapper(node), "etcd", "--name", node, "--listen-peer-urls", url(node, "address"),
+                     "--initial-advertise-peer-urls", url(node, "address"), "--listen-client-urls", url(node, "admin"),
+                     "--advertise-client-urls", url(node, "admin"), "--initial-cluster",
+                     ",".join(f"{each}={url(each, 'address')}" for each in NUMBERS)], cwd=cluster.directory, stderr=subprocess.DEVNULL)
+            leader = cluster.wait_until("a leader", lambda: list(filter(is_leader, NUMBERS)))[0]
+            follower = next(node for node in NUMBERS if node != leader)
+            time.sleep(options.settle)
+            with repeating(lambda: contextlib.nullcontext(lambda _: call_etcd(follower, "/v3/kv/put", put))) as writes:
+                pause = longest_pause(lambda: FAULTS[fault](cluster, leader, follower), writes, options.seconds or 7.5)
+        yield f"{fault}: longest pause in s", pause, None
 
 
 def catch_up_once(pattern, round_trip):
@@ -342,7 +396,7 @@ def idle():
             yield f"{profile}, {pattern}: kB/s of all nodes", (network.sent_bytes() - before) / (now() - started) / 1000, 200
 
 
-MEASURES = {"slow-leader": slow_leader, "faults": faults, "catch-up": catch_up, "stability": stability, "memory": memory, "idle": idle}
+MEASURES = {"slow-leader": slow_leader, "faults": faults, "etcd": etcd, "catch-up": catch_up, "stability": stability, "memory": memory, "idle": idle}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("bin", help="the directory of kv")
@@ -368,5 +422,5 @@ with contextlib.ExitStack() as resources:
         for description, result, bound in MEASURES[measure]():
             verdict = "" if bound is None else f" (target {bound:.1f}: {'met' if result <= bound else 'MISSED'})"
             has_missed |= bound is not None and result > bound
-            print(f"{measure}: {description}: {result:.1f}{verdict}", flush=True)
+            print(f"{measure}: {description}: {result:.2f}{verdict}", flush=True)
 sys.exit(has_missed)

@@ -3,7 +3,7 @@
 
 Usage: tests/bench/processes/speedup.py BUILD_DIRECTORY [options]
 
-`make bench` builds the program and runs this script. The load comes from wrk, over HTTP, to all processes, and needs CPU
+`make benchmarks` builds the program. The load comes from wrk, over HTTP, to all processes, and needs CPU
 on the same machine. Exits with 1 if a request fails. Needs the ports 7500 to 7699.
 """
 import argparse, json, pathlib, re, statistics, subprocess, sys, tempfile, time, urllib.request

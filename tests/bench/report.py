@@ -1,0 +1,234 @@
+#!/usr/bin/python3
+"""Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plot.
+
+`make bench` runs this script. It takes about 20 minutes, and needs an otherwise idle machine. The section "failover" needs root.
+Each run starts a new cluster on loopback, and the systems of a table take turns, so that a change in the machine's speed affects
+all of them. A run with a failed request ends the script, because its rate would mean nothing.
+"""
+import argparse, contextlib, functools, json, os, pathlib, re, statistics, subprocess, sys, tempfile
+
+sys.dont_write_bytecode = True
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path += [str(HERE.parent / "support"), str(HERE / "entity")]
+import speed
+from cluster import Cluster, free_port, wait_for
+from restate import running_restate
+
+LATENCY_SECONDS = 3  # One client does not write enough for snapshots or compaction to matter.
+
+
+def output_of(*command):
+    return subprocess.check_output(list(map(str, command)), text=True)
+
+
+def number(value):
+    return f"{value:,.0f}" if value >= 10 else f"{value:.1f}" if value >= 1 else f"{value:.2f}"
+
+
+def print_table(title, rows, rounds=1):
+    """`rows` maps a name to a function that returns the figures by their columns. With several rounds, each cell has the median,
+    and the first column also has the range."""
+    results = {name: [] for name in rows}
+    for _ in range(rounds):
+        for name, measure in rows.items():
+            results[name].append(measure())
+    columns = list(next(iter(results.values()))[0])
+    print(f"\n| {title} | {' | '.join(columns)} |\n|{'---|' * (len(columns) + 1)}")
+    for name, runs in results.items():
+        values = [[run[column] for run in runs] for column in columns]
+        cells = [number(statistics.median(each)) for each in values]
+        if rounds > 1:
+            cells[0] += f" ({number(min(values[0]))} to {number(max(values[0]))})"
+        print(f"| {name} | {' | '.join(cells)} |", flush=True)
+
+
+# -- The key-value stores. Each context yields a function that runs a load for some seconds. --
+
+
+def load_generator(program, ports, *words):
+    """Returns a function that returns the rate, and the median and p99 in ms."""
+
+    def run(seconds, *load):
+        line = output_of(options.build / "bench" / program, 1, seconds, *load, *(() if "read" in load else words), *ports)
+        if not (found := re.search(r" (\d+) /s .* p50 (\d+) us +p99 (\d+) us .* errors 0\b", line)):
+            sys.exit(f"some requests failed: {line}")
+        return float(found[1]), float(found[2]) / 1000, float(found[3]) / 1000
+
+    return run
+
+
+@contextlib.contextmanager
+def running_kv(replication="leader-follower", partitions=1):
+    """Clients use the leader if there is only one, and all nodes otherwise."""
+    has_one_leader = replication == "leader-follower" and partitions == 1
+    settings = f'profile = "lan"\n[service.kv]\nreplication = "{replication}"\nacknowledge = "quorum"\npartitions = {partitions}'
+    with Cluster(options.build / "bin/kv", settings, redis=True, node_settings={"a": "priority = 2"} if has_one_leader else {}) as cluster:
+        cluster.start("abc")
+        cluster.wait_until_ready()
+        if replication == "leader-follower":
+            speed.wait_for_leaders(cluster, partitions)
+        yield load_generator("kv_throughput_bench", [cluster.redis_ports[node] for node in ("a" if has_one_leader else "abc")])
+
+
+@contextlib.contextmanager
+def running_processes(commands):
+    with contextlib.ExitStack() as exits:
+        for command in commands:
+            directory = exits.enter_context(tempfile.TemporaryDirectory())
+            process = subprocess.Popen(command.split(), cwd=directory, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            exits.callback(exits.enter_context(process).kill)
+        yield
+
+
+@contextlib.contextmanager
+def running_etcd():
+    peers, clients = ({name: free_port() for name in "abc"} for _ in range(2))
+    url = "http://127.0.0.1:{}".format
+    members = ",".join(f"{name}={url(port)}" for name, port in peers.items())
+    with running_processes(f"etcd --name {name} --initial-cluster {members} --listen-peer-urls {url(peers[name])} "
+                           f"--initial-advertise-peer-urls {url(peers[name])} --listen-client-urls {url(clients[name])} "
+                           f"--advertise-client-urls {url(clients[name])}" for name in peers):
+        yield load_generator("kv_etcd_load", clients.values())  # The program waits for the leader, and sends everything there.
+
+
+@contextlib.contextmanager
+def running_redis():
+    primary, replica = free_port(), free_port()
+    server = "redis-server --bind 127.0.0.1 --appendonly yes --appendfsync always --repl-diskless-sync-delay 0 --port"
+    ask = lambda text: subprocess.run(["redis-cli", "-p", str(primary)], input=text, text=True, capture_output=True).stdout.split()
+    with running_processes([f"{server} {primary}", f"{server} {replica} --replicaof 127.0.0.1 {primary}"]):
+        wait_for("the replica of Redis", lambda: ask("SET warm 1\nWAIT 1 1000\n") == ["OK", "1"])
+        yield load_generator("kv_throughput_bench", [primary], "wait")
+
+
+def measure_store(running, *arguments):
+    with running(*arguments) as run:
+        writes, _, p99_ms = run(options.seconds, "load=64")
+        return {"writes/s": writes, "p99, ms": p99_ms, "one client's write, ms": run(LATENCY_SECONDS, "load=1")[1],
+                "reads/s": run(LATENCY_SECONDS, "load=64", "read")[0]}
+
+
+def stores():
+    rows = {"kv": running_kv, "etcd": running_etcd, "Redis": running_redis}
+    print_table("store", {name: functools.partial(measure_store, each) for name, each in rows.items()}, options.rounds)
+
+
+def patterns():
+    rows = (("leader-follower", 1), ("leader-follower", 12), ("leader-follower", 63), ("leaderless", 1), ("leader-leader", 1))
+    print_table("replication, partitions", {"{}, {}".format(*row): functools.partial(measure_store, running_kv, *row) for row in rows})
+
+
+# -- Entities --
+
+
+@contextlib.contextmanager
+def running_sample(name):
+    with speed.running(options.build / "bin" / name, name) as cluster:
+        speed.wait_for_leaders(cluster)
+        if name == "orders":
+            speed.restock(cluster)
+        yield cluster
+
+
+def request_of(sample, prefix=None):
+    """Returns the path, the body and the number of keys. No two orders may have the same key, so each load needs a new path."""
+    prefix = prefix or f"/api/v1/services/{sample}/"
+    return (speed.order_path(prefix), speed.ORDER, 10**9) if sample == "orders" else (prefix + "counter/KEY/Add", speed.AMOUNT, 100_000)
+
+
+def measure_entities(sample, is_restate):
+    with running_restate(options.restate) if is_restate else running_sample(sample) as cluster:
+
+        def run(clients, seconds):
+            path, body, keys = request_of(sample, "/" if is_restate else None)
+            return speed.wrk(cluster, path, body, clients, keys, seconds)
+
+        run(1, LATENCY_SECONDS)  # Lets Restate's leader settle, and warms up the compiler of Node.js.
+        one_ms = run(1, LATENCY_SECONDS)[1]
+        rate, _, p99_ms = run(64, options.seconds)
+        return {"per second": rate, "p99, ms": p99_ms, "one client's request, ms": one_ms}
+
+
+def entities():
+    systems = {"Understudy": False} | ({"Restate": True} if options.restate else {})
+    for title, sample, rounds in ("calls", "counter", options.rounds), ("orders", "orders", 1):
+        print_table(title, {name: functools.partial(measure_entities, sample, each) for name, each in systems.items()}, rounds)
+
+
+def plot():
+    import matplotlib.pyplot as pyplot
+    pyplot.rcParams["svg.fonttype"] = "none"
+    figure, panels = pyplot.subplots(1, 2, figsize=(9, 3.2), layout="constrained")
+    for panel, (name, sample) in zip(panels, (("calls", "counter"), ("orders", "orders"))):
+        with running_sample(sample) as cluster:
+            path, body, keys = request_of(sample)
+            highest = speed.wrk(cluster, path, body, 64, keys, LATENCY_SECONDS)[0]
+            rates, results = [round(highest * share) for share in (0.05, 0.2, 0.4, 0.6, 0.8, 1, 1.5, 2, 2.5)], []
+            for rate in rates:
+                if sample == "orders":
+                    speed.drain(cluster)
+                results.append(json.loads(output_of(options.build / "tests/open_loop", *request_of(sample), rate, 4, cluster.ports["a"])))
+        for field, label in (("p50_ms", "median"), ("p99_ms", "p99")):
+            panel.semilogy(rates, [each[field] for each in results], "o-", label=label)
+        panel.set(xlabel=f"offered {name} per second", ylabel="latency of successful attempts, ms")
+        panel.yaxis.set_major_formatter("{x:g}")
+        panel.minorticks_off()
+        right, successes = panel.twinx(), [each["succeeded_per_s"] for each in results]
+        right.set(ylabel="successful per second", ylim=(0, rates[-1]))
+        panel.legend(loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, frameon=False,
+                     handles=panel.lines[:] + right.plot(rates, successes, "k:", label="successful"))
+        print(f"\nAt 2.5 times their highest rate, the successful {name} keep {successes[-1] / max(successes):.2f} of their peak.")
+    figure.savefig(options.build / "latency.svg", metadata={"Date": None, "Creator": None})
+    print(f"The plot is {options.build}/latency.svg.")
+
+
+# -- Failover, memory and restarts --
+
+
+def measure_pause(*arguments):
+    text = output_of(HERE / "network/measure.py", options.build / "bin", *arguments, "--profiles", "lan", "--settle", 1)
+    return {"longest pause, s": float(re.search(r"longest pause in s: (\S+)", text)[1])}
+
+
+def failover():
+    if os.geteuid() != 0:
+        return print("\nThe table of failovers is left out, because its network namespaces need root.")
+    row = lambda system, fault, *more: functools.partial(measure_pause, system, "--faults", fault, "--seconds", 4, *more)
+    print_table("fault", {"the leader's machine goes silent": row("faults", "silent"), "the same in etcd": row("etcd", "silent")},
+                2 * options.rounds + 1)
+    print_table("fault", {"the leader's process is killed": row("faults", "kill"), "the same in etcd": row("etcd", "kill"),
+                          "the leader's disk hangs": row("faults", "disk", "--seconds", 7),
+                          "leaderless: a machine goes silent": row("faults", "silent", "--patterns", "leaderless"),
+                          "leader-leader: a machine goes silent": row("faults", "silent", "--patterns", "leader-leader")}, options.rounds)
+
+
+def measure_restart(engine):
+    with tempfile.TemporaryDirectory() as directory:
+        text = output_of(options.build / "bench/restart_bench", directory, 1_000_000, engine)
+    seconds, memory, disk = map(float, re.search(r"snapshot: (\S+) s, \d+ keys, (\S+) resident bytes per key, (\S+) disk", text).groups())
+    return {"memory per key, bytes": memory, "disk per key, bytes": disk, "start from a snapshot, s": seconds}
+
+
+def measure_idle(partitions):
+    text = output_of(options.build / "bench/kv_idle_bench", partitions, 5)
+    highest = lambda unit: max(map(float, re.findall(rf": (\S+) {unit}", text)))
+    return {"memory, MiB": highest("MiB"), "% of a core": highest("ms of processor") / 10}
+
+
+def resources():
+    print_table("state", {engine: functools.partial(measure_restart, engine) for engine in ("memory", "rocksdb")})
+    print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
+
+
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, plot, resources)}
+
+parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+path = lambda text: pathlib.Path(text).resolve()
+parser.add_argument("build", type=path, help="the build directory, after `make benchmarks`")
+parser.add_argument("--sections", nargs="+", choices=SECTIONS, default=SECTIONS)
+parser.add_argument("--restate", type=path, help="the directory of `npm install @restatedev/restate-server @restatedev/restate-sdk`")
+parser.add_argument("--rounds", type=int, default=3, help="the runs of each system in a comparison")
+parser.add_argument("--seconds", type=int, default=30, help="the length of a run at full load")
+options = speed.options = parser.parse_args()
+for section in options.sections:
+    SECTIONS[section]()

@@ -179,6 +179,17 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
   return std::nullopt;
 }
 
+std::optional<replica_change> group_layout::find_successor(std::uint32_t partition) const {
+  const auto others = removal_order(partition);
+  if (others.size() == replicas_[partition].size()) return std::nullopt;
+  for (const auto remove : others)
+    for (node_index add = 0; add < nodes_.size(); ++add)
+      if (nodes_[add].priority > 0 && nodes_[add].host == nodes_[remove].host &&
+          may_add(partition, add, room_demand::enough))
+        return replica_change{partition, add, remove};
+  return std::nullopt;
+}
+
 std::optional<replica_change> group_layout::find_relief(node_index source) const {
   std::optional<replica_change> best;
   for (const auto partition : partitions_of_[source]) {

@@ -52,6 +52,9 @@ class group_layout {
   std::vector<node_index> removal_order(std::uint32_t partition) const;
   /// Returns a replacement after which `partition` violates the placement rules less.
   std::optional<replica_change> find_rule_repair(std::uint32_t partition) const;
+  /// Returns a replacement that gives `partition` a second replica that may lead, in place of a
+  /// replica with priority 0 on the same host. Returns nullopt unless exactly one replica may lead.
+  std::optional<replica_change> find_successor(std::uint32_t partition) const;
   /// Returns a replacement of the largest replica of `source` that another node has ample room for.
   std::optional<replica_change> find_relief(node_index source) const;
   /// Returns a replacement that lowers the imbalance, from the fullest node that has one.

@@ -321,6 +321,11 @@ class planning_round {
         (!is_active && (is_on_all_hosts(group) || others >= size_min(group)));
     if (is_dispensable && std::ranges::count(group.layout.removal_order(partition), node) > 0)
       return propose(group, {partition, no_node, node});
+    // Suppose that c is the only replica that may lead, and b is a replica with priority 0. Node a
+    // cannot replace c if it shares a host with b, so it must replace b first.
+    if (const auto successor = group.layout.find_successor(partition);
+        successor && nodes_[node].priority > 0 && nodes_[node].is_present)
+      return propose(group, *successor);
     if (record_shortage(group, partition, node)) return false;
     if (!is_active || group.placement.replication_factor != 0)
       explain(

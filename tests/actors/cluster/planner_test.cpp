@@ -3,6 +3,7 @@
 #include "actors/cluster/node_rules.hpp"
 #include "actors/cluster/settings_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/failure_domains.hpp"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -364,6 +365,26 @@ TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
   cluster.view.nodes[1].membership = node_membership::draining;
   for (const auto& each : plan_moves(cluster.view, {{nth(4), 1000}}).moves)
     EXPECT_TRUE(each.group != "kv" || each.remove.is_none());
+}
+
+TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {
+  for (unsigned seed = 0; seed < 3000; ++seed) {
+    std::mt19937 random{seed};
+    planned_cluster cluster;
+    const std::size_t count = 2 + random() % 5;
+    for (std::size_t i = 0; i < count; ++i) {
+      const auto zone = "z" + std::to_string(random() % (1 + seed % 3));
+      cluster.join(planned_cluster::name_of(i), zone, "h" + std::to_string(random() % 4));
+      if (i > 0 && random() % 2 == 0) cluster.view.priorities[nth(i)] = 0;
+    }
+    const auto hosts = count_failure_domains(cluster.view.nodes).hosts;
+    cluster.place("kv", {group_kind::raft, static_cast<std::uint32_t>(random() % (hosts + 1))}, 2);
+    cluster.settle();
+    const auto drained = random() % count;
+    if (!cluster.set(drained, node_membership::draining).empty()) continue;
+    cluster.settle();
+    ASSERT_EQ(cluster.counts("kv")[nth(drained)], 0u) << "seed " << seed;
+  }
 }
 
 TEST(NodeRules, KeepsALeaderAndOneNode) {

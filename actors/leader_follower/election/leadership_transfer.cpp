@@ -68,6 +68,9 @@ void leadership_transfer::send_timeout_now() {
 /// follower. Only one follower is chosen, because two candidates would split the vote.
 void leadership_transfer::resume() {
   if (!attempt_ || !self_->state.batch->empty() || !attempt_->successor.is_none()) return;
+  // The next leader finds the reply to a write in the log, but not a rejection. A client that
+  // misses one would report its request as unknown.
+  if (!self_->state.pipeline.is_idle() && self_->now() < attempt_->drain_deadline) return;
   const auto next = leader_balancer::first_eligible(*self_, [&](node_id node) {
     const auto* f = self_->state.find(node);
     return f != nullptr && can_take_over(self_, *f) &&
@@ -92,7 +95,11 @@ void leadership_transfer::retry() {
 }
 
 void leadership_transfer::start(node_id target, duration timeout, bool pinned) {
-  attempt_ = attempt{target, self_->now() + timeout, {}, pinned};
+  attempt_ = attempt{target,
+                     self_->now() + timeout,
+                     self_->now() + self_->node().timing.election_timeout_min / 2,
+                     {},
+                     pinned};
   self_->state.pipeline.release_entries();
   self_->state.pipeline.schedule_flush();  // Append a batch that was kept open for a busy disk.
   resume();
@@ -175,7 +182,9 @@ bool leadership_transfer::tick() {
 
 void leadership_transfer::discount_local_pause(duration pause) {
   disk_advanced_at_ = std::min(self_->now(), disk_advanced_at_ + pause);
-  if (attempt_) attempt_->deadline += pause;
+  if (!attempt_) return;
+  attempt_->deadline += pause;
+  attempt_->drain_deadline += pause;
 }
 
 void leadership_transfer::restart_disk_stall_timeout() {

@@ -3,9 +3,9 @@
 /// election timeout. A transfer starts on shutdown, when the leader's disk is full or stalled, for
 /// leader balancing, or at an operator's request.
 ///
-/// During a transfer, the leader redirects new requests without executing them. Once a follower has
-/// the whole log, the leader sends that follower TimeoutNow, and the follower starts an election
-/// immediately.
+/// During a transfer, the leader redirects new requests without executing them. Once the leader has
+/// sent its pending replies and a follower has the whole log, the leader sends that follower
+/// TimeoutNow, and the follower starts an election immediately.
 ///
 /// A transfer either names its successor or accepts any follower. If a transfer with a named
 /// successor times out, the leader continues to lead. If the other kind times out, the leader steps
@@ -61,6 +61,8 @@ class leadership_transfer {
   struct attempt {
     node_id target;  ///< The requested new leader, or none if any follower will do.
     time_point deadline;
+    /// Until when the transfer waits for pending replies, which may need a follower that is down.
+    time_point drain_deadline;
     /// The follower that was told to start an election (TimeoutNow), or none so far.
     node_id successor;
     bool pinned = false;  ///< True if an operator requested the leadership transfer.

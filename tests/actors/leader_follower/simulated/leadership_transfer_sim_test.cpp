@@ -5,6 +5,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/record_counter.capnp.h"
+
 namespace understudy::test {
 
 using namespace raft;
@@ -35,6 +37,34 @@ TEST(LeadershipTransfer, LosesNoAsyncAcknowledgedWrite) {
     run.finish();
     EXPECT_EQ(run.truncations().truncated_count(), 0u) << "seed " << seed;
     EXPECT_GT(run.sim().coverage().count(coverage_point::replied_before_commit), 0u);
+  }
+}
+
+// A rejection that has read a record waits until a majority has confirmed the leadership. If the
+// old leader dropped that reply, the client could not rule out that the request has been executed,
+// and would report it as unknown after the whole timeout.
+TEST(LeadershipTransfer, LetsTheOldLeaderSendItsRejections) {
+  const auto rejecting = [] {
+    service rejecter{"counter"};
+    rejecter.on<counter::Add, counter::Total>(
+        [](counter::Add::Reader add) { return add.getName(); },
+        [](record<counter::Total>& total, counter::Add::Reader, counter::Total::Builder) {
+          if (total.read().getValue() == 0) throw rejected{"never"};
+        });
+    return rejecter;
+  };
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    simulated_cluster cluster{{.nodes = 5, .seed = seed}, rejecting};
+    cluster.world().network().set_delay(1ms, 10ms);
+    cluster.advance(2s);
+    const auto from = cluster.leader();
+    auto& client = cluster.client_at(from);
+    ASSERT_TRUE((client.call<counter::Add, counter::Total>([](auto) {}).wait().rejected()));
+    const auto call = client.call<counter::Add, counter::Total>([](auto) {});
+    cluster.advance(10us);
+    cluster.request_leadership_transfer(from == "a" ? "b" : "a");
+    ASSERT_EQ(call.wait().error_message(), "never") << "seed " << seed;
+    EXPECT_TRUE(cluster.advance_until([&] { return cluster.leader() != from; }, 1s));
   }
 }
 

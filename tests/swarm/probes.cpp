@@ -281,6 +281,9 @@ std::string find_leftover(deployment& cluster, duration limit) {
   for (const auto& name : cluster.reachable())
     for (std::size_t i = 0; i < memory_use_count; ++i) {
       const auto use = static_cast<memory_use>(i);
+      // A simulated link keeps the frames that it holds back, even after the fault is healed.
+      if (use == memory_use::replies && cluster.damage.faults.contains(fault_kind::hold_large))
+        continue;
       const auto account = memory_account_of(&*cluster.world().node(name).context());
       uses.push_back(std::make_shared<backlog_gauge>(
           backlog_gauge{fmt::format("memory of {}", memory_use_name(use)),

@@ -119,7 +119,8 @@ class controller final : public node_actor {
                                      std::exchange(on_outcome_, nullptr)(result);
                                    });
     dispatch_table table{client_->handlers()};
-    table.add(on_frame<message::ControllerRequest>(std::bind_front(&controller::enqueue, this)));
+    table.add(
+        on_frame<message::ControllerRequest>(std::bind_front(&controller::add_command, this)));
     table.add(on<message::MoveReports>(
         [this](auto batch, from_type from) { record_reports(batch, from.node); }));
     tick();
@@ -179,7 +180,7 @@ class controller final : public node_actor {
     });
   }
 
-  void enqueue(const frame& request, const understudy::sender& from) {
+  void add_command(const frame& request, const understudy::sender& from) {
     const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
     if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
       return reply(*known);

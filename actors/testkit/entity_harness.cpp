@@ -119,7 +119,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
   /// Runs the deliveries, and the jobs that they start, but no timer.
   void settle() { settle(INT64_MIN); }
 
-  std::size_t count(section part) { return hidden.names(part, "", "", SIZE_MAX).size(); }
+  std::size_t count_records(section part) { return hidden.names(part, "", "", SIZE_MAX).size(); }
   entities::stored_record<message::EntitySummary> summary() {
     return entities::stored_record<message::EntitySummary>{
         hidden.get(section::summary, entities::owner_name(entity.name, key))};
@@ -395,16 +395,16 @@ std::int64_t entity_harness::now_ms() const {
 }
 
 std::size_t entity_harness::timer_count() const {
-  return partition_->count(section::timer);
+  return partition_->count_records(section::timer);
 }
 
 std::size_t entity_harness::open_request_count() const {
-  return partition_->count(section::request);
+  return partition_->count_records(section::request);
 }
 
 bool entity_harness::has_forgotten_request() const {
   return open_request_count() > 0 && timer_count() == 0 && partition_->awaited_answers == 0 &&
-         partition_->count(section::sent) == 0;
+         partition_->count_records(section::sent) == 0;
 }
 
 std::string entity_harness::current_step() const {

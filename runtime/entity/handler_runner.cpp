@@ -6,6 +6,7 @@
 #include "runtime/storage/state/key_hash.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace understudy::entities {
 

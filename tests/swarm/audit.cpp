@@ -1,5 +1,7 @@
 #include "tests/swarm/audit.hpp"
 
+#include <fmt/ranges.h>
+
 namespace understudy::swarm {
 namespace {
 

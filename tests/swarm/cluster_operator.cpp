@@ -9,6 +9,8 @@
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 
+#include <fmt/ranges.h>
+
 #include "messages/leader_follower.capnp.h"
 
 namespace understudy::swarm {

@@ -7,6 +7,7 @@
 #include "runtime/storage/state/key_hash.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -244,7 +244,8 @@ std::string audit_spans(deployment& cluster, bool is_calm) {
   std::map<std::string, std::size_t> deliveries;  // By inbox.
   for (const auto& each : cluster.outside.spans) {
     if (each.trace_id.size() != 32 || each.span_id.size() != 16 || each.end_ns < each.start_ns)
-      return "a span is malformed\n  " + each.name;
+      return fmt::format("a span is malformed\n  {}, which lasts {} ns", each.name,
+                         each.end_ns - each.start_ns);
     if (!by_id.emplace(each.span_id, &each).second && keeps_commits)
       return "a span was reported twice\n  " + each.name;
     if (each.name == "inbox.Deliver" && !each.is_error)

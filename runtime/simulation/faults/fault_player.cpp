@@ -16,6 +16,15 @@ namespace understudy::sim {
 
 namespace {
 
+/// A slow handler runs ahead of the simulation, and has already read the clock at its end. The new
+/// rate therefore starts there, or the node's monotonic clock could go back.
+void set_drift(const world& sim, node& target, std::int64_t ppm) {
+  const auto change = [&] { target.clock().set_drift(ppm); };
+  const bool is_ahead =
+      target.running() && !target.paused() && target.current_incarnation()->busy_until > sim.now();
+  is_ahead ? target.call(change) : change();
+}
+
 /// The function that undoes a fault when the fault ends. Empty if the fault needs no undo step.
 using undo_action = std::function<void()>;
 
@@ -141,8 +150,8 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
       target.clock().jump(std::chrono::milliseconds{static_cast<std::int64_t>(f.amount)});
       return {};
     case fault_kind::clock_drift:
-      target.clock().set_drift(static_cast<std::int64_t>(f.amount));
-      return [&target] { target.clock().set_drift(0); };
+      set_drift(sim, target, static_cast<std::int64_t>(f.amount));
+      return [&sim, &target] { set_drift(sim, target, 0); };
     case fault_kind::full_memory:
       limit_memory(target, static_cast<std::uint64_t>(f.amount));
       return [&target] { limit_memory(target, std::nullopt); };

@@ -3,6 +3,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/memory_account.hpp"
+#include "runtime/service/import_records.hpp"
 #include "tests/swarm/workload.hpp"
 
 #include "tests/support/record_counter.capnp.h"
@@ -110,8 +111,14 @@ std::string find_broken_replica_of(deployment& cluster, const std::string& group
     const auto* replica = replica_on(cluster.world().node(name), group);
     if (replica == nullptr) return name + " runs no replica of " + group;
     const auto state = replica->view();
+    // If the recovery has interrupted a move, such a node may have stopped voting already.
+    const auto voters = state.members.first(state.voters);
+    auto assigned = row.replicas;
+    std::erase_if(assigned, [&](node_id each) {
+      return !cluster.view()->find(each) && std::ranges::count(voters, each) == 0;
+    });
     if (!row.is_moving() && state.entries_digest == 0 &&
-        !std::ranges::is_permutation(state.members.first(state.voters), row.replicas))
+        !std::ranges::is_permutation(voters, assigned))
       return fmt::format("the voters of {} on {} differ from the assignment", group, name);
     if (compares_records && state.role == "catching up")
       return name + " counts for no quorum of " + group;
@@ -142,12 +149,23 @@ bool lacks_address(deployment& cluster) {
 }
 
 /// The verdict describes one moment, but a request retries until its timeout. Both are right if a
-/// replica on a failing disk has come and gone in that time.
-bool is_flapping(deployment& cluster) {
+/// replica on a failing disk has come and gone in that time, or if the leaders keep changing.
+bool is_flapping(deployment& cluster, const std::string& reason) {
   const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
-  return std::ranges::any_of(cluster.world().timeline().entries(), [since](const auto& each) {
-    return each.time > since && each.message.starts_with("child_restarts");
+  return std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
+    if (each.time <= since) return false;
+    const bool is_new_leader = each.message.find(" role=leader ") != each.message.npos &&
+                               each.message.find(metadata_group_name) == each.message.npos;
+    return each.message.starts_with("child_restarts") ||
+           (is_new_leader && reason.find(" no leader") != reason.npos);
   });
+}
+
+/// Returns true if `probe` was forwarded to a partition that a backup has frozen. Only the replicas
+/// know of the freeze (docs/reference/upgrades.md).
+bool is_frozen_elsewhere(deployment& cluster, const probe_result& probe) {
+  return probe.error.starts_with(frozen_cluster_reason) &&
+         replica_on(cluster.world().node(probe.node), probe.group) == nullptr;
 }
 
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
@@ -163,7 +181,8 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
       !serves_counter(cluster))
     return {};
   if (verdict.level == health_level::unavailable)
-    return failed == probes.end() && !lacks_address(cluster) && !is_flapping(cluster)
+    return failed == probes.end() && !lacks_address(cluster) &&
+                   !is_flapping(cluster, verdict.reason)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
                : "";
   for (const auto& probe : probes)
@@ -228,7 +247,8 @@ std::string find_false_signal(deployment& cluster) {
   for (const auto& name : cluster.reachable()) {
     const auto reason = cluster.console().unready_reason(name);
     for (const auto& each : probes)
-      if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served())
+      if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served() &&
+          !is_frozen_elsewhere(cluster, each))
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&

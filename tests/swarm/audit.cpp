@@ -165,6 +165,26 @@ const char* check_unreplicated(int executions, outcome_kind outcome) {
                                                           : nullptr;
 }
 
+/// Returns true if a commit has taken so long that a node has dropped its spans, as on a slow disk
+/// under overload (`no_commit` in docs/reference/metrics.md).
+bool has_dropped_spans(deployment& cluster) {
+  return std::ranges::any_of(cluster.reachable(), [&](const std::string& name) {
+    const auto text = cluster.world().node(name).context()->metrics->text();
+    const auto series = text.find("reason=\"no_commit\"");
+    return series != text.npos && std::stod(text.substr(text.find(' ', series))) > 0;
+  });
+}
+
+std::string describe_trace(const deployment& cluster, const std::string& trace_id) {
+  std::string text;
+  for (const auto& each : cluster.outside.spans)
+    if (each.trace_id == trace_id)
+      text +=
+          fmt::format("\n  {} below {}: {}, {} ms{}", each.span_id, each.parent_id, each.name,
+                      (each.end_ns - each.start_ns) / 1'000'000, each.is_error ? ", failed" : "");
+  return text;
+}
+
 }  // namespace
 
 std::string audit_tallies(const client_record& record, deployment& origin, deployment& holder,
@@ -253,9 +273,10 @@ std::string audit_spans(deployment& cluster, bool is_calm) {
   }
   for (const auto& each : cluster.outside.spans)
     if (const auto parent = by_id.find(each.parent_id);
-        parent == by_id.end() ? is_calm && !each.parent_id.empty()
+        parent == by_id.end() ? is_calm && !each.parent_id.empty() && !has_dropped_spans(cluster)
                               : parent->second->trace_id != each.trace_id)
-      return "a span has no parent in its trace\n  " + each.name;
+      return "a span has no parent in its trace\n  " + each.name +
+             describe_trace(cluster, each.trace_id);
   if (deliveries.empty() || !keeps_commits ||
       promises_of(cluster, cluster.config().find_service("depot") ? "depot" : "shop").pattern !=
           replication_pattern::leader_follower)

@@ -161,6 +161,18 @@ bool is_flapping(deployment& cluster, const std::string& reason) {
   });
 }
 
+/// Returns true if `reason` blames a replica that a move has taken away from the node `name`.
+bool is_retiring(deployment& cluster, const std::string& name, const std::string& reason) {
+  const auto view = cluster.view();
+  for (const auto& [service, placement] : view->placements) {
+    const auto count = static_cast<std::uint32_t>(placement.partitions.size());
+    for (std::uint32_t i = 0; i < count; ++i)
+      if (reason.starts_with(group_name(service, {i, count}) + ": "))
+        return std::ranges::count(placement.partitions[i].retiring, node_id_of(name)) > 0;
+  }
+  return false;
+}
+
 /// Returns true if `probe` was forwarded to a partition that a backup has frozen. Only the replicas
 /// know of the freeze (docs/reference/upgrades.md).
 bool is_frozen_elsewhere(deployment& cluster, const probe_result& probe) {
@@ -251,6 +263,9 @@ std::string find_false_signal(deployment& cluster) {
           !is_frozen_elsewhere(cluster, each))
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
+    // A retiring replica on a hung disk cannot catch up, although the other replicas serve.
+    if (cluster.damage.faults.contains(fault_kind::hang_disk) && is_retiring(cluster, name, reason))
+      continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;

@@ -273,6 +273,19 @@ TEST(Planner, CancelsAMoveWhoseJoiningNodeStaysAbsent) {
   EXPECT_EQ(cluster.first("kv").involved_nodes(), (ids{nth(4), nth(1), nth(2)}));
 }
 
+TEST(Planner, CancelsAMoveThatWouldNowRemoveTheLastReplicaThatMayLead) {
+  planned_cluster cluster{4};
+  cluster.place("kv", {group_kind::raft, 3});
+  ASSERT_EQ(cluster.set(0, node_membership::draining), "");
+  cluster.step({});
+  ASSERT_EQ(cluster.first("kv").leaving, nth(0));
+  for (const auto each : {1, 2, 3}) cluster.view.priorities[nth(each)] = 0;
+  for (int round = 0; round < 2; ++round) {
+    cluster.step({});
+    EXPECT_TRUE(cluster.first("kv").has_replica(nth(0))) << "round " << round;
+  }
+}
+
 TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
   planned_cluster cluster{3};
   cluster.place("kv", {group_kind::raft, 0});

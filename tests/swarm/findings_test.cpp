@@ -266,5 +266,14 @@ TEST(Findings, ANodeIsNotReadyIfOnlyReplicasThatDoNotServeHearIt) {
   expect_no_finding(plan, 1);
 }
 
+TEST(Findings, ANodeIsReadyIfTheMetadataLeaderLacksTheMajorityToAdmitIt) {
+  auto plan = plan_for(
+      "abc", {{"service.kv", {{"replication", "'leaderless'"}, {"acknowledge", "'all'"}}}});
+  plan.faults = {{0s, 500ms, fault_kind::restore_backup, {"b"}},
+                 {800ms, 500ms, fault_kind::cut_one_way, {"a", "c"}},
+                 {1s, lasting, fault_kind::cut_one_way, {"c", "a"}}};
+  expect_no_finding(plan, 8);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -40,9 +40,7 @@ std::string describe_unready(leader_actor* self, const assignment& target,
                              const tracked_follower& learner) {
   const auto name = self->name_of(learner.node);
   const auto& contact = learner.contact;
-  const duration timeout = 2 * self->node().timing.election_timeout_min;
-  if (self->now() - contact.silent_since() > timeout &&
-      replicator::time_since_contact(self, learner) > timeout)
+  if (replicator::is_silent(self, learner))
     return "waiting for " + name + ", which does not reply to the leader " + self->node().name;
   if (learner.disk.is_full()) return "the disk of " + name + " is full";
   if (learner.disk.is_recovering() || learner.progress.match() < self->configuration().index() ||

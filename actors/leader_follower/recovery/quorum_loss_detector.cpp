@@ -2,6 +2,7 @@
 
 #include "actors/leader_follower/election/vote_messages.hpp"
 #include "actors/leader_follower/leader.hpp"
+#include "actors/leader_follower/replication/replicator.hpp"
 
 #include <utility>
 
@@ -32,9 +33,11 @@ std::string describe_followers(leader_actor* self) {
   for (const auto& f : self->state.followers) {
     const bool lags = f.progress.match() <= self->store().commit &&
                       self->store().commit < self->log().last_index();
-    if (!f.is_voter() || !(lags || f.disk.is_recovering())) continue;
+    const bool is_silent = replicator::is_silent(self, f);
+    if (!f.is_voter() || !(lags || is_silent || f.disk.is_recovering())) continue;
     const auto name = self->name_of(f.node);
     text += (text.empty() ? "" : ", ") + (f.disk.is_recovering() ? name + " is recovering"
+                                          : is_silent            ? name + " does not reply"
                                           : f.disk.is_full() ? "the disk of " + name + " is full"
                                                              : name + " stores no entries");
   }
@@ -62,12 +65,20 @@ void quorum_loss_detector::check_followers(leader_actor* self) {
   const auto voters = self->configuration().voter_count();
   const auto commit = self->store().commit;
   auto counting = voters;
+  std::size_t silent = 0;
   recovering_.clear();
   for (const auto& f : self->state.followers) {
-    if (!f.is_voter() || !f.disk.is_recovering()) continue;
-    --counting;
-    if (!f.disk.has_intact_votes()) recovering_.insert(f.node);
+    if (!f.is_voter()) continue;
+    if (f.disk.is_recovering()) {
+      --counting;
+      if (!f.disk.has_intact_votes()) recovering_.insert(f.node);
+    } else if (replicator::is_silent(self, f)) {
+      ++silent;
+    }
   }
+  // A leader steps down if a majority is silent. But if b is recovering and c is silent, then b's
+  // replies keep a in office, although a can neither commit nor admit b.
+  if (counting < voters) counting -= silent;
   evaluate(*self, commit >= self->state.epoch_start_index ? rules::admission_quorum(voters)
                                                           : rules::majority(voters));
   if (std::exchange(commit_, commit) != commit || commit == self->log().last_index())

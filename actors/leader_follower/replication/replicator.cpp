@@ -439,6 +439,12 @@ duration time_since_contact(leader_actor* self, const tracked_follower& follower
                                 self->node().ports.busy_heartbeat->last_busy_at(follower.node));
 }
 
+bool is_silent(leader_actor* self, const tracked_follower& follower) {
+  const duration timeout = 2 * self->node().timing.election_timeout_min;
+  return self->now() - follower.contact.silent_since() > timeout &&
+         time_since_contact(self, follower) > timeout;
+}
+
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status) {
   self->state.quorum_loss.fill_status(*self, status);
   const auto last = self->log().last_index().value;

@@ -53,6 +53,9 @@ bool has_quorum_contact(leader_actor* self, duration timeout);
 /// be busy, or receiving a large frame, counts as contact.
 duration time_since_contact(leader_actor* self, const tracked_follower& follower);
 
+/// Returns true if `follower` has left the heartbeats of two election timeouts unanswered.
+bool is_silent(leader_actor* self, const tracked_follower& follower);
+
 /// Adds the replication progress of each follower to `status`.
 void fill_status(leader_actor* self, message::ServiceStatus::Builder status);
 

@@ -122,8 +122,8 @@ std::size_t memory_claim::limit() const {
   return use_ == memory_use::replication ? std::max(own, replica_share_bytes) : own;
 }
 
-/// The idle sizes are measured (docs/reference/performance.md). Under load, each replica also fills
-/// the smallest cache of log entries (raft::partition_limits()).
+/// The idle sizes are estimates. A replica needs far more under load, when it fills the smallest
+/// cache of log entries (raft::partition_limits()).
 ///
 /// Overwrites add idempotency keys even on a full node, and a replica must not evict keys for lack
 /// of memory. The keys must therefore also fit into the half of the headroom that has no claims.

@@ -63,6 +63,21 @@ raft_move_step next_move_step(const assignment& target, const group_configuratio
   return {move_action::report_done};
 }
 
+assignment without_removed_nodes(assignment target, const group_configuration& latest,
+                                 const std::function<bool(node_id)>& is_removed) {
+  if (!target.is_moving()) return target;
+  const auto is_witness = [&](node_id node) {
+    return latest.find(node) != nullptr && latest.find(node)->kind == member_kind::witness;
+  };
+  for (const auto node : std::vector{target.replicas}) {
+    const bool is_needed =
+        latest.is_voter(node) && !is_witness(node) &&
+        2 * std::ranges::count_if(target.replicas, is_witness) >= std::ssize(target.replicas);
+    if (is_removed(node) && !is_needed) std::erase(target.replicas, node);
+  }
+  return target;
+}
+
 bool differs_from_assignment(const assignment& target, const group_configuration& latest) {
   return next_correction(target, latest).has_value();
 }

@@ -26,6 +26,7 @@
 #include "actors/leader_follower/membership/configuration.hpp"
 #include "runtime/cluster/cluster_view.hpp"
 
+#include <functional>
 #include <vector>
 
 namespace understudy::raft {
@@ -59,6 +60,14 @@ namespace rules {
 /// Returns the next step from the configuration `latest` toward `target`.
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context);
+
+/// Returns the move `target` without the replicas whose nodes have left the cluster, so that the
+/// move does not wait for them. A later move takes these nodes out of the assignment.
+///
+/// Such a voter stays if witnesses would be the majority without it. Raft refuses that change, so
+/// the move would never end.
+assignment without_removed_nodes(assignment target, const group_configuration& latest,
+                                 const std::function<bool(node_id)>& is_removed);
 
 /// Returns true if `target` is current and has no move, but `latest` has other voters.
 ///

@@ -74,14 +74,6 @@ void promote_if_ready(leader_actor* self, const assignment& target, const raft_m
     report.detail = request_change(self, step, conf_change_action::promote);
 }
 
-/// A move must not wait to add a replica that the group never had, and whose node has left the
-/// cluster. A later move takes that node out of the assignment.
-assignment without_removed_nodes(const node_context& node, assignment target) {
-  if (target.is_moving())
-    std::erase_if(target.replicas, [&](node_id each) { return !node.has_node(each); });
-  return target;
-}
-
 }  // namespace
 
 void advance(leader_actor* self) {
@@ -91,9 +83,10 @@ void advance(leader_actor* self) {
   // A leader whose own removal is in the log steps down after the commit, and leaves the move to
   // its successor.
   if (!self->configuration().is_voter(self->node().id)) return;
-  const auto step =
-      rules::next_move_step(without_removed_nodes(self->node(), *target), self->configuration(),
-                            {self->node().id, self->store().commit});
+  const auto is_removed = [self](node_id node) { return !self->node().has_node(node); };
+  const auto& latest = self->configuration();
+  const auto step = rules::next_move_step(rules::without_removed_nodes(*target, latest, is_removed),
+                                          latest, {self->node().id, self->store().commit});
   move_report report{.group = spec.service.name(),
                      .partition = spec.partition.index,
                      .assignment_version = target->version,

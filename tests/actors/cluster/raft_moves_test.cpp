@@ -71,6 +71,20 @@ TEST(RaftMoveRules, RemoveAnUnassignedMemberBeforeARetiringOne) {
   EXPECT_EQ(next_step(a_to_d(), config(5, "abcde")), (raft_move_step{action::remove, id('e')}));
 }
 
+TEST(RaftMoveRules, SkipARemovedNodeUnlessItKeepsTheWitnessesFromAMajority) {
+  const auto target =
+      *metadata::begin_move(group_kind::raft, {.replicas = ids("abcde")}, {}, id('a'), 5);
+  const auto replicas_under = [&](const raft::group_configuration& latest) {
+    const auto is_removed = [](node_id node) { return node == id('a') || node == id('c'); };
+    return raft::rules::without_removed_nodes(target, latest, is_removed).replicas;
+  };
+  auto members = config(0, "abcde").members();
+  EXPECT_EQ(replicas_under({{10}, members, 0}), ids("bde"));
+  for (auto& each : members)
+    if (each.name == "b" || each.name == "e") each.kind = raft::member_kind::witness;
+  EXPECT_EQ(replicas_under({{10}, members, 0}), ids("bcde"));
+}
+
 TEST(RaftMoveRules, ReportOnlyACommittedConfiguration) {
   EXPECT_EQ(next_step(a_to_d(), config(5, "bcd"), 'b', {9}).what, action::await_commit);
   EXPECT_EQ(next_step(a_to_d(), config(5, "bcd")).what, action::report_done);

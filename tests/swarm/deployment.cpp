@@ -240,7 +240,7 @@ void deployment::check_recovered(sim::node& node) {
 }
 
 /// Returns true if each majority of each group has the records on a further node that may lead.
-bool deployment::survives_loss_of(const std::string& name) const {
+bool deployment::survives_loss_of(const std::string& name) {
   const auto current = view();
   const auto lost = node_id_of(name);
   const auto survives = [&](const std::vector<node_id>& voters) {
@@ -254,6 +254,15 @@ bool deployment::survives_loss_of(const std::string& name) const {
   for (const auto& [group, placement] : current->placements)
     for (const auto& row : placement.partitions)
       if (row.involves(lost) && !(survives(row.replicas) && survives(row.previous))) return false;
+  // If the files grew before the first view, a group has fewer voters than its assignment for a
+  // while (raft::rules::differs_from_assignment()).
+  if (auto& node = world_.node(name); node.running())
+    for (const auto* replica : node.context()->inspector->replicas()) {
+      const auto state = replica->view();
+      const auto voters = state.members.first(state.voters);
+      if (std::ranges::count(voters, lost) > 0 && !survives({voters.begin(), voters.end()}))
+        return false;
+    }
   // /readyz does not wait for a service that only some nodes run.
   const bool is_upgrading = std::ranges::any_of(machines, [&](const auto& each) {
     return each.second.file.shared.contains("service.counter") !=

@@ -95,7 +95,7 @@ class deployment {
   result<cluster_config> configure(const node_context& node, const cluster_config& listed,
                                    const config_schema& schema);
   view_ptr view_of_a_peer(const node_context& node);
-  bool survives_loss_of(const std::string& name) const;
+  bool survives_loss_of(const std::string& name);
   void add_checks();
   std::optional<std::string> check_replica(sim::node& host, const inspectable& replica);
   void supervise();

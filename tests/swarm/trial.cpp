@@ -178,7 +178,11 @@ class trial {
       if (world().now() < start + 2 * end) admin_.run(each);
     }
     world().run_for(std::max(start + end - world().now(), duration{}));
-    if (plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
+    // Under tight limits, the leader reads each entry from its disk for each follower. A slow disk
+    // then allows only a few writes per second.
+    const bool is_overloaded = plan_.load > 0 || (plan_.burst > 1 && plan_.has_tight_limits &&
+                                                  !plan_.disk_slowdowns.empty());
+    if (plan_.faults.empty() && plan_.commands.empty() && !is_overloaded &&
         !plan_.has_habit("slow_handlers")) {
       await_outcomes();
       require("outcomes", record_.first_unknown);

@@ -85,9 +85,15 @@ bool redirects(leader_actor* self, message::SubmitBatch::Reader batch) {
   return self->state.transfer.is_active() && batch.getReads() == message::ReadMode::LEADER;
 }
 
-/// A redirect tells the client that no request of the attempt was executed, so the leader never
-/// redirects a slice. The leader drops the rest of a batch instead, and the client resends the rest
-/// to the next leader.
+/// Gives up a batch that has waited for its turn. The client resends the batch to the next leader.
+///
+/// A redirect lets the client trust a rejection by that leader (attempt_history.hpp). But it says
+/// that no request of the attempt was executed, so the rest of a started batch gets no reply.
+void abandon_batch(leader_actor* self, const request_slice& slice) {
+  if (!slice.progress.is_continued)
+    redirect_batch(*self, slice.batch(), slice.client(), {.epoch = self->epoch()});
+}
+
 void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
   // The client may have accepted a rejection by the leader of that epoch (attempt_history.hpp).
   if (!from.epoch.is_none() && from.epoch != self->epoch() && !mutant(bug::pinned_retry_executed))
@@ -98,7 +104,7 @@ void handle_submit_batch(leader_actor* self, const frame& encoded, const sender&
     return execute_slice(self, slice);
   }
   self->state.requests.submit(*self, encoded, from, [self](request_slice& slice) {
-    if (self->is_ending() || redirects(self, slice.batch())) return;
+    if (self->is_ending() || redirects(self, slice.batch())) return abandon_batch(self, slice);
     self->state.quiescence.unquiesce();
     execute_slice(self, slice);
   });

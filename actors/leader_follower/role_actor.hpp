@@ -205,6 +205,8 @@ class role_actor final : public role_base {
   void drain_pending(std::vector<frame>& out) override {
     if constexpr (requires { state.reads; }) state.reads.drain(out);
     if constexpr (requires { state.incoming_snapshot; }) state.incoming_snapshot.reset();
+    if constexpr (requires { state.transfer; })
+      if (state.transfer.is_active()) state.requests.flush();  // Redirects the waiting requests.
   }
 
   behavior_function make_behavior_;

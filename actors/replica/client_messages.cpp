@@ -65,7 +65,11 @@ void redirect_batch(node_actor& self, const frame& batch, const sender& client,
                     const leader_notice& info) {
   if (batch.type() != capnp::typeId<message::SubmitBatch>()) return;
   opened_frame opened{batch};
-  const auto submitted = opened.body<message::SubmitBatch>();
+  redirect_batch(self, opened.body<message::SubmitBatch>(), client, info);
+}
+
+void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, const sender& client,
+                    const leader_notice& info) {
   const auto requests = submitted.getRequests();
   (void)self.send_frame<message::ReplyBatch>(
       client.reply_address(), info.epoch,

@@ -50,6 +50,8 @@ void send_leader_changed(node_actor& self, const address& client, const leader_n
 /// this attempt was not executed. Drops any other frame, which the client resends.
 void redirect_batch(node_actor& self, const frame& batch, const sender& client,
                     const leader_notice& info);
+void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, const sender& client,
+                    const leader_notice& info);
 
 /// How long a replica notifies the proxy of another node after the proxy's last WatchLeader.
 inline constexpr duration proxy_subscription_time = std::chrono::seconds{5};

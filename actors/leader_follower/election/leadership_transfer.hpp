@@ -3,7 +3,7 @@
 /// election timeout. A transfer starts on shutdown, when the leader's disk is full or stalled, for
 /// leader balancing, or at an operator's request.
 ///
-/// During a transfer, the leader redirects new requests without executing them. Once the leader has
+/// During a transfer, the leader redirects new and waiting requests. Once the leader has
 /// sent its pending replies and a follower has the whole log, the leader sends that follower
 /// TimeoutNow, and the follower starts an election immediately.
 ///

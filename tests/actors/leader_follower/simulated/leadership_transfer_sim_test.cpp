@@ -40,19 +40,22 @@ TEST(LeadershipTransfer, LosesNoAsyncAcknowledgedWrite) {
   }
 }
 
+/// Rejects every request, after as many milliseconds as its amount says.
+service rejecting() {
+  service rejecter{"counter"};
+  rejecter.on<counter::Add, counter::Total>(
+      [](counter::Add::Reader add) { return add.getName(); },
+      [](record<counter::Total>& total, counter::Add::Reader add, counter::Total::Builder) {
+        simulate_work(add.getAmount() * 1ms);
+        if (total.read().getValue() == 0) throw rejected{"never"};
+      });
+  return rejecter;
+}
+
 // A rejection that has read a record waits until a majority has confirmed the leadership. If the
 // old leader dropped that reply, the client could not rule out that the request has been executed,
 // and would report it as unknown after the whole timeout.
 TEST(LeadershipTransfer, LetsTheOldLeaderSendItsRejections) {
-  const auto rejecting = [] {
-    service rejecter{"counter"};
-    rejecter.on<counter::Add, counter::Total>(
-        [](counter::Add::Reader add) { return add.getName(); },
-        [](record<counter::Total>& total, counter::Add::Reader, counter::Total::Builder) {
-          if (total.read().getValue() == 0) throw rejected{"never"};
-        });
-    return rejecter;
-  };
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     simulated_cluster cluster{{.nodes = 5, .seed = seed}, rejecting};
     cluster.world().network().set_delay(1ms, 10ms);
@@ -65,6 +68,28 @@ TEST(LeadershipTransfer, LetsTheOldLeaderSendItsRejections) {
     cluster.request_leadership_transfer(from == "a" ? "b" : "a");
     ASSERT_EQ(call.wait().error_message(), "never") << "seed " << seed;
     EXPECT_TRUE(cluster.advance_until([&] { return cluster.leader() != from; }, 1s));
+  }
+}
+
+// Without a redirect, the client could not rule out that the old leader executes the request.
+TEST(LeadershipTransfer, RedirectsTheRequestsThatWaitForTheirTurn) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    simulated_cluster cluster{{.nodes = 3, .seed = seed}, rejecting};
+    cluster.advance(2s);
+    const auto from = cluster.leader();
+    const auto* to = from == "a" ? "b" : "a";
+    const auto call = [&](std::int64_t millis) {
+      return cluster.client_at(to).call<counter::Add, counter::Total>(
+          [=](auto add) { add.setAmount(millis); });
+    };
+    ASSERT_TRUE(call(0).wait().rejected());
+    const auto slow = call(40);
+    cluster.advance(5ms);
+    const auto waiting = call(0);
+    cluster.advance(35ms + seed * 200us);
+    cluster.request_leadership_transfer(to);
+    EXPECT_EQ(slow.wait().error_message(), "never") << "seed " << seed;
+    EXPECT_EQ(waiting.wait().error_message(), "never") << "seed " << seed;
   }
 }
 

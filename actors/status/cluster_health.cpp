@@ -169,6 +169,7 @@ class partition_assessor {
     if (row != nullptr) mark_moving_replicas(*row);
     add_lag();
     if (is_raft && row != nullptr) add_absent_voters(*row);
+    if (service_.type == layout_kind::stateless) add_last_resort();
     count_replicas();
     health_.needed = service_.quorum_of(health_.voters);
     health_.is_frozen = is_raft && row != nullptr && awaits_recovery(*row);
@@ -345,6 +346,17 @@ class partition_assessor {
     return is_voter_[node] && is_reachable(node) && !replica.is_recovering &&
            (is_working_role(replica.role) || replica.is_moving ||
             replica.role == message::Role::UNKNOWN);
+  }
+
+  /// Counts the draining nodes if no active node serves, because the routers then use them.
+  void add_last_resort() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (is_serving(i)) return;
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (!is_voter_[i] && is_working_role(health_.replicas[i].role)) {
+        is_voter_[i] = health_.replicas[i].is_member = true;
+        ++health_.voters;
+      }
   }
 
   void count_replicas() {

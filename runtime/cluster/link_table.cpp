@@ -16,13 +16,16 @@ bool link_table::update(time_point now, duration delay) {
   for (const auto& [reporter, unheard] : unheard_by_)
     for (const auto each : unheard) ++deaf_reporters[each];
   std::map<link, time_point> suspected;
-  for (const auto& [reporter, unheard] : unheard_by_)
-    for (const auto each : unheard) {
-      if (deaf_reporters[each] >= unheard_by_.size()) continue;
-      const link ends = std::minmax(reporter, each);
-      const auto known = suspected_since_.find(ends);
-      suspected[ends] = known == suspected_since_.end() ? now : known->second;
-    }
+  const auto suspect = [&](const link& ends) {
+    const auto known = suspected_since_.find(ends);
+    suspected[ends] = known == suspected_since_.end() ? now : known->second;
+  };
+  for (const auto& [reporter, unheard] : unheard_by_) {
+    for (const auto each : unheard)
+      if (deaf_reporters[each] < unheard_by_.size()) suspect(std::minmax(reporter, each));
+    // Nodes that counted different links would pass a leadership back and forth.
+    for (const auto each : deaf_to(reporter)) suspect(std::minmax(reporter, each));
+  }
   suspected_since_ = std::move(suspected);
   std::map<node_id, unsigned> counts;
   for (const auto& [ends, since] : suspected_since_) {

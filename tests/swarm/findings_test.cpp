@@ -1,5 +1,6 @@
 // The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
 // so each plan is written out, and runs with a few seeds for the timing.
+#include "tests/swarm/deployment.hpp"
 #include "tests/swarm/trial.hpp"
 
 #include <gtest/gtest.h>
@@ -273,6 +274,20 @@ TEST(Findings, ANodeIsReadyIfTheMetadataLeaderLacksTheMajorityToAdmitIt) {
                  {800ms, 500ms, fault_kind::cut_one_way, {"a", "c"}},
                  {1s, lasting, fault_kind::cut_one_way, {"c", "a"}}};
   expect_no_finding(plan, 8);
+}
+
+// Node c learns only through b that a does not hear b. Without that report, c would take b for the
+// better leader, and b would hand the leadership back for ever.
+TEST(Findings, TheLeadershipsSettleIfTwoLinksFailInOneDirection) {
+  deployment cluster{plan_for("abc", {{"service.kv", {{"partitions", "6"}}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  world.network().cut_for("b", "a", lasting);
+  world.network().cut_for("a", "c", lasting);
+  world.run_for(10s);
+  const auto transfers = world.coverage().count(coverage_point::timeout_now_sent);
+  world.run_for(10s);
+  EXPECT_EQ(world.coverage().count(coverage_point::timeout_now_sent), transfers);
 }
 
 }  // namespace

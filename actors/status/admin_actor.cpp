@@ -95,6 +95,11 @@ class admin_actor final : public node_actor {
       if (each.is_unserved &&
           !(node().settings && node().settings->started().find_singleton(each.group)))
         next.unserved.push_back(each.group);
+    if (node().settings)
+      for (const auto& each : node().settings->started().services)
+        if (each.replication == replication_pattern::leader_leader &&
+            each.acknowledge == acknowledgement::async)
+          next.without_quorum.push_back(each.name);
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
   }

@@ -54,6 +54,8 @@ struct node_snapshot {
   std::map<node_id, std::vector<node_id>> deaf_to = {};
   /// The unserved partitions (request_failures.hpp). Omits singletons, which /readyz ignores.
   std::vector<std::string> unserved = {};
+  /// The services with asynchronous leader-leader replication, in which any replica serves alone.
+  std::vector<std::string> without_quorum = {};
 };
 
 /// Requests a snapshot of the node's status.

@@ -32,24 +32,26 @@ bool are_linked(const node_snapshot& view, node_id x, node_id y) {
   return is_heard_by(view, x, y) && is_heard_by(view, y, x);
 }
 
+/// Returns true if `peer` runs, and is linked to this node.
+bool reaches(const node_snapshot& view, node_id peer) {
+  const auto found = std::ranges::find(view.peers, peer, &node_status::node);
+  return found != view.peers.end() && found->state == node_state::alive &&
+         are_linked(view, view.node, peer);
+}
+
 bool hears_majority(const node_snapshot& view, const assignment& row) {
-  const auto heard = std::ranges::count_if(row.replicas, [&](node_id each) {
-    const auto found = std::ranges::find(view.peers, each, &node_status::node);
-    return each == view.node || (found != view.peers.end() && found->state == node_state::alive &&
-                                 are_linked(view, view.node, each));
-  });
+  const auto heard = std::ranges::count_if(
+      row.replicas, [&](node_id each) { return each == view.node || reaches(view, each); });
   return 2 * heard > std::ssize(row.replicas);
 }
 
 /// Returns true if a link is cut, but the node reaches `executor`, which reaches a majority of
 /// `row`.
 bool reaches_majority_through(const node_snapshot& view, const assignment& row, node_id executor) {
-  const auto found = std::ranges::find(view.peers, executor, &node_status::node);
   const auto linked = std::ranges::count_if(row.replicas, [&](node_id each) {
     return view.deaf_to.contains(each) && are_linked(view, executor, each);
   });
-  return found != view.peers.end() && found->state == node_state::alive &&
-         are_linked(view, view.node, executor) && 2 * linked > std::ssize(row.replicas);
+  return reaches(view, executor) && 2 * linked > std::ssize(row.replicas);
 }
 
 /// Returns the reason why the node cannot pass requests to the replicas `row` of the group `name`.
@@ -67,7 +69,10 @@ std::string forwarding_unready_reason(const node_snapshot& view, const std::stri
         (status.getRole() == message::Role::PROXY && status.getReason().size() > 0) ||
         is_marker_reason(status.getReason().cStr()))
       return reason;
-    if (reaches_majority_through(view, row, node_id_of(status.getLeader().cStr()))) return {};
+    const auto executor = node_id_of(status.getLeader().cStr());
+    const bool needs_quorum = std::ranges::count(view.without_quorum, status.getName().cStr()) == 0;
+    if (needs_quorum ? reaches_majority_through(view, row, executor) : reaches(view, executor))
+      return {};
   }
   return hears_majority(view, row) ? "" : name + ": no majority of the replicas is reachable";
 }

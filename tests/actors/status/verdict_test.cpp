@@ -417,6 +417,23 @@ TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
   EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
 }
 
+TEST_F(Readiness, NeedsOnlyTheExecutorOfARetiringReplicaIfTheServiceHasNoQuorum) {
+  add_fourth_node().retiring = ids("d");
+  const auto reason_of = [&](const char* alive, std::vector<std::string> without_quorum) {
+    auto seen = view_from("d", alive, {});
+    seen.without_quorum = std::move(without_quorum);
+    seen.services["kv"].emplace(0, make_frame<message::ServiceStatus>({}, [](auto status) {
+                                  status.setName("kv");
+                                  status.setRole(message::Role::RETIRING);
+                                  status.setLeader("a");
+                                }));
+    return node_unready_reason(seen, {{"kv"}});
+  };
+  EXPECT_EQ(reason_of("a", {"kv"}), "");
+  EXPECT_NE(reason_of("a", {}), "");
+  EXPECT_NE(reason_of("", {"kv"}), "");
+}
+
 TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
   add_fourth_node();
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");

@@ -23,9 +23,12 @@ bool is_barred_from_leading(const cluster_view& view, const lost_group& group, n
 node_id choose_empty_replica(const cluster_view& view, const lost_group& group) {
   std::vector<node_id> able;
   for (const auto& each : view.nodes)
-    if (group.name == metadata_group_name ||
-        (!each.is_witness && std::ranges::count(each.missing_groups, group.name) == 0))
-      able.push_back(each.id);
+    if (group.name == metadata_group_name || !each.is_witness) able.push_back(each.id);
+  // If only the lost nodes had a new service, its group waits for the upgrade of a survivor.
+  const auto lacks_group = [&](node_id node) {
+    return std::ranges::count(view.find(node)->missing_groups, group.name) > 0;
+  };
+  if (!std::ranges::all_of(able, lacks_group)) std::erase_if(able, lacks_group);
   const auto is_barred = [&](node_id node) { return is_barred_from_leading(view, group, node); };
   if (!std::ranges::all_of(able, is_barred)) std::erase_if(able, is_barred);
   return able.empty() ? node_id{} : able[group.partition % able.size()];

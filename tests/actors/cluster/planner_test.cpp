@@ -1,6 +1,7 @@
 // Tests the planner and the node commands without actors. A model completes the moves.
 #include "actors/cluster/move_steps.hpp"
 #include "actors/cluster/node_rules.hpp"
+#include "actors/cluster/recovery_rules.hpp"
 #include "actors/cluster/settings_rules.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
@@ -378,6 +379,19 @@ TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
   cluster.view.nodes[1].membership = node_membership::draining;
   for (const auto& each : plan_moves(cluster.view, {{nth(4), 1000}}).moves)
     EXPECT_TRUE(each.group != "kv" || each.remove.is_none());
+}
+
+TEST(RecoveryRules, NeedNoSurvivorThatRunsANewService) {
+  planned_cluster cluster{2};
+  cluster.place("added", {group_kind::raft, 1});
+  cluster.view.placements["added"].partitions[0].replicas = {nth(0)};
+  cluster.view.nodes[1].missing_groups = {"added"};
+  cluster.context.absent[nth(0)] = 1'000;
+  const recovery_order order{{planned_cluster::name_of(0)},
+                             cluster.view.version,
+                             {{"added", 0, cluster.first("added").version, true}}};
+  ASSERT_TRUE(apply_recovery(cluster.view, order, cluster.context));
+  EXPECT_EQ(cluster.first("added").replicas, ids{nth(1)});
 }
 
 TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {

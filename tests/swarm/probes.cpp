@@ -173,11 +173,12 @@ bool is_retiring(deployment& cluster, const std::string& name, const std::string
   return false;
 }
 
-/// Returns true if `probe` was forwarded to a partition that a backup has frozen. Only the replicas
-/// know of the freeze (docs/reference/upgrades.md).
+/// Returns true if `probe` was forwarded to a partition that a backup has frozen. The freeze is a
+/// record, so only the nodes with records know of it (docs/reference/upgrades.md).
 bool is_frozen_elsewhere(deployment& cluster, const probe_result& probe) {
+  const auto* replica = replica_on(cluster.world().node(probe.node), probe.group);
   return probe.error.starts_with(frozen_cluster_reason) &&
-         replica_on(cluster.world().node(probe.node), probe.group) == nullptr;
+         (replica == nullptr || replica->view().witness);
 }
 
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {

@@ -188,9 +188,9 @@ class backup_agent final : public node_actor {
     out.setLocalVersions(kj::ArrayPtr<const std::uint64_t>{versions.data(), versions.size()});
     out.setRetiringPartitions(kj::ArrayPtr<const std::uint32_t>{retiring.data(), retiring.size()});
     out.setReplicas(replicas);
-    out.setWriteQuorum(level == acknowledgement::async    ? 1
-                       : level == acknowledgement::quorum ? replicas / 2 + 1
-                                                          : replicas);
+    // Even with `all`, a request may choose `quorum`, and must then be as safe as with that
+    // default.
+    out.setWriteQuorum(level == acknowledgement::async ? 1 : replicas / 2 + 1);
   }
 
   bool is_replicated(const entities::hosted_service& owner) const {

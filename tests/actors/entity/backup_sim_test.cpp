@@ -137,6 +137,21 @@ TEST_P(Backup, NeedsBestEffortWithoutAQuorum) {
   target.expect_filled(4);
 }
 
+// A request may choose `quorum`, so one replica does not have every acknowledged write.
+TEST_P(Backup, NeedsAQuorumEvenIfTheServiceAcknowledgesAtAllReplicas) {
+  auto settings = options(1);
+  settings.acknowledge = us::acknowledgement::all;
+  backup_cluster source{settings, [] {
+                          auto application = courier_and_counter_app();
+                          application.services = {us::service{"courier"}, counter_service()};
+                          return application;
+                        }};
+  ASSERT_EQ(source.add("b", "x", 7), 7);
+  source.node("a").crash();
+  source.node("b").crash();
+  EXPECT_THAT(error_text(source.backup()), HasSubstr("use --best-effort"));
+}
+
 TEST_P(Backup, FailsIfItsSourceRestarts) {
   backup_cluster source{options()};
   source.fill(4);

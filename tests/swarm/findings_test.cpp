@@ -290,5 +290,16 @@ TEST(Findings, TheLeadershipsSettleIfTwoLinksFailInOneDirection) {
   EXPECT_EQ(world.coverage().count(coverage_point::timeout_now_sent), transfers);
 }
 
+// The file of a cluster of two nodes puts the metadata group on node a alone.
+TEST(Findings, AnEmptyNodeStartsNoSecondMetadataGroup) {
+  auto plan = plan_for("ab", {{"service.kv", {}}});
+  plan.length = 6s;
+  plan.commands = {{0s, "join", 0}};
+  plan.faults = {{3s, 100ms, fault_kind::replace, {"a"}}};
+  expect_no_finding(plan, 6);
+  plan.faults.push_back({3050ms, 1s, fault_kind::partition, {"a"}});
+  expect_no_finding(plan, 6);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -80,7 +80,7 @@ TEST(LeadershipTransfer, RedirectsTheRequestsThatWaitForTheirTurn) {
     const auto* to = from == "a" ? "b" : "a";
     const auto call = [&](std::int64_t millis) {
       return cluster.client_at(to).call<counter::Add, counter::Total>(
-          [=](auto add) { add.setAmount(millis); });
+          [millis](auto add) { add.setAmount(millis); });
     };
     ASSERT_TRUE(call(0).wait().rejected());
     const auto slow = call(40);

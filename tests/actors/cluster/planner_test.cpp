@@ -381,7 +381,7 @@ TEST(Planner, NeverLeavesAPartitionToAMajorityOfWitnesses) {
     EXPECT_TRUE(each.group != "kv" || each.remove.is_none());
 }
 
-TEST(RecoveryRules, NeedNoSurvivorThatRunsANewService) {
+TEST(RecoveryRules, NeedNoSurvivorThatRunsTheAddedService) {
   planned_cluster cluster{2};
   cluster.place("added", {group_kind::raft, 1});
   cluster.view.placements["added"].partitions[0].replicas = {nth(0)};

@@ -371,6 +371,10 @@ class watch_hub final : public node_actor {
   void on_read(read_lane& lane, repeated_read& read, call_outcome result) {
     auto& record = *read.record;
     ++read.reads_finished;
+    // The count of local reads includes those of other watches. If the local replica has begun to
+    // serve during this read, the result may thus be a peer's older state that only looks local.
+    const bool needs_confirmation =
+        record.owner->is_multi_writer && (read.is_remote || read.is_stale);
     const bool is_done = result.kind == outcome_kind::done;
     const auto value = std::make_shared<watched_value>(
         watched_value{.bytes = std::move(result.reply), .index = result.index});
@@ -380,7 +384,7 @@ class watch_hub final : public node_actor {
 
     // If another node has served the read, the local commit hook may never report a change.
     read.is_remote = record.local_read_count() == read.local_reads;
-    const bool is_polling = !is_done || read.is_remote;
+    const bool is_polling = !is_done || read.is_remote || needs_confirmation;
     read.is_dirty |= is_polling;
     if (lane.is_limited)
       charge(times(hub_cost_per_step, notified) + times(hub_cost_per_byte, bytes));

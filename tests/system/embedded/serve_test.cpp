@@ -404,17 +404,24 @@ TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
   const auto stalling = node->serve(post("till/k/Start"));
   ASSERT_TRUE(eventually([] { return is_till_stalled.load(); }));
   std::vector<us::served_exchange> waiting;
-  for (int i = 0; i < 8; ++i)
-    waiting.push_back(node->serve(post("till/k/Item", "{" + std::string(1'040'000, ' ') + "}")));
-  EXPECT_THAT(
-      summary_of(node->serve(post("till/k/Item", "{" + std::string(1'040'000, ' ') + "}")).wait()),
-      testing::AllOf(HasSubstr("503"), HasSubstr("request bodies")));
+  const auto serve_large = [&](const char* end) {
+    return node->serve(post("till/k/Item", "{" + std::string(1'040'000, ' ') + end));
+  };
+  // The refusal of a malformed body shows that the body before it has been parsed and passed on.
+  for (int i = 0; i < 8; ++i) {
+    waiting.push_back(serve_large("}"));
+    serve_large("]").wait();
+  }
+  EXPECT_THAT(summary_of(serve_large("}").wait()),
+              testing::AllOf(HasSubstr("503"), HasSubstr("request bodies")));
   for (int i = 0; i < 600; ++i) waiting.push_back(node->serve(post("till/k/Item")));
   EXPECT_THAT(summary_of(waiting.back().wait()), HasSubstr("pending requests"));
   for (const auto& each : waiting) each.cancel();
-  waiting.front().wait();  // The node still holds the cancelled requests.
-  EXPECT_EQ(node->serve(post("till/k/Item", "{" + std::string(1'040'000, ' ') + "}")).wait().status,
-            503);
+  waiting.front().wait();
+  // The node still holds the cancelled requests, except those that it had not passed on yet.
+  const std::vector replacements{serve_large("}"), serve_large("}")};
+  EXPECT_THAT(summary_of(serve_large("}").wait()), HasSubstr("503"));
+  for (const auto& each : replacements) each.cancel();
 
   auto outside =
       us::client::from_addresses({"127.0.0.1:" + std::to_string(node.port())}, {.timeout = 300s});

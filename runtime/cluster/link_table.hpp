@@ -7,6 +7,9 @@
 /// simply down. A link counts as cut only after a delay, because the nodes notice a failure or a
 /// start at different times.
 ///
+/// A heartbeat also lists the nodes that do not hear the sender. Node c thus learns of the cut link
+/// from b, even if c does not hear a.
+///
 /// Only the event loop uses the table. Source: Alfatafta et al., "Toward a Generic Fault Tolerance
 /// Technique for Partial Network Partitioning" (2020).
 

@@ -3,9 +3,9 @@
 /// election timeout. A transfer starts on shutdown, when the leader's disk is full or stalled, for
 /// leader balancing, or at an operator's request.
 ///
-/// During a transfer, the leader redirects new and waiting requests. Once the leader has
-/// sent its pending replies and a follower has the whole log, the leader sends that follower
-/// TimeoutNow, and the follower starts an election immediately.
+/// During a transfer, the leader redirects new and waiting requests. Once the leader has sent its
+/// pending replies and a follower has the whole log, the leader sends that follower TimeoutNow, and
+/// the follower starts an election immediately.
 ///
 /// A transfer either names its successor or accepts any follower. If a transfer with a named
 /// successor times out, the leader continues to lead. If the other kind times out, the leader steps

@@ -16,6 +16,8 @@
 ///
 /// A replica that a move has added never bootstraps, and neither does any replica of a group that
 /// has completed a move (rules::initial_replicas()). Such a replica starts as `recovering` at once.
+/// A sole initial replica of the metadata group has no replica to poll. It waits until the
+/// heartbeats of the other nodes show that they have no committed view.
 ///
 /// Sends: RecoveryStateRequest, repeatedly. Receives: RecoveryStateReply.
 

@@ -51,6 +51,7 @@ bool entry_sender::can_receive() const {
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {
   const auto& range = store_.log().directory().at(index);
   if (range.none() || to_.applied_vector.covers(range.last_dot())) return action::skip;
+  if (flow.retries > 0 && index <= backlog_end_) return action::send;  // See retransmit_if_due().
   const bool is_local = range.origin == store_.origin();
   if (is_local != (&flow == &local_)) return action::skip;
   if (is_local) return action::send;
@@ -79,6 +80,14 @@ transfer_budget* entry_sender::budget_for(const stream& flow) const {
   return flow.next <= backlog_end_ ? self_.node().move_budget.get() : nullptr;
 }
 
+bool entry_sender::waits_for_budget(stream& flow) const {
+  const auto* budget = budget_for(flow);
+  if (budget == nullptr) return false;
+  if (self_.node().view()->are_moves_paused) return true;
+  if (!flow.next_send_at) flow.next_send_at = budget->available_at();
+  return *flow.next_send_at > self_.now();
+}
+
 void entry_sender::send_missing(stream& flow) {
   if (!can_receive()) return;
   auto& log = store_.log();
@@ -89,18 +98,15 @@ void entry_sender::send_missing(stream& flow) {
     while (flow.next <= last && (next_action = action_for(flow, flow.next)) == action::skip)
       flow.next = flow.next.next();
     if (next_action != action::send) return;
-    if (const auto* budget = budget_for(flow);
-        budget && (budget->available_at() > self_.now() || self_.node().view()->are_moves_paused))
-      return;
-    if (mutant(bug::replica_stops_sending)) return;
-    if (const auto cached = log.changes().read_cached(flow.next, entries_frame_bytes);
-        !cached.empty()) {
+    if (waits_for_budget(flow) || mutant(bug::replica_stops_sending)) return;
+    const auto bytes_max = budget_for(flow) ? group_.limits.chunk_bytes : entries_frame_bytes;
+    if (const auto cached = log.changes().read_cached(flow.next, bytes_max); !cached.empty()) {
       if (!send_frame(flow, cached)) return;
       continue;
     }
     flow.reading = true;
     log.read(
-        flow.next, entries_frame_bytes,
+        flow.next, bytes_max,
         [this, &flow, lifetime = std::weak_ptr{lifetime_}](result<std::vector<log_entry>> read) {
           if (lifetime.expired()) return;
           flow.reading = false;
@@ -143,6 +149,7 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
                                               16 + 2 * chosen.size() + bytes / 8) != errc::none)
     return false;
   if (auto* budget = budget_for(flow)) budget->consume(bytes, self_.now());
+  flow.next_send_at.reset();
   flow.next = next;
   if (flow.inflight.empty()) flow.last_progress_at = self_.now();
   for (const auto* each : chosen)
@@ -181,6 +188,11 @@ void entry_sender::tick() {
 }
 
 /// The timeout starts only after the peer has acknowledged a heartbeat that followed the entries.
+///
+/// A joining peer's backlog is repeated with the entries of all origins. Suppose that the log of a
+/// alternates between entries of a and b. The peer can apply neither stream without the other, and
+/// the budget may keep the two streams apart for longer than the peer buffers entries. The whole
+/// log is in causal order, so the peer can apply it at once.
 void entry_sender::retransmit_if_due(stream& flow) {
   if (flow.inflight.empty()) return;
   if (to_.acked_heartbeat <= flow.inflight.front().heartbeat) {
@@ -194,7 +206,8 @@ void entry_sender::retransmit_if_due(stream& flow) {
   if (self_.now() - flow.last_progress_at < timeout) return;
   ++flow.retries;
   flow.last_progress_at = self_.now();
-  flow.rewind_to(flow.inflight.front().index);
+  const auto first = flow.inflight.front().index;
+  flow.rewind_to(first <= backlog_end_ ? store_.log().directory().first() : first);
 }
 
 void entry_sender::rewind() {

@@ -18,6 +18,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace understudy::multi_writer {
@@ -83,6 +84,7 @@ class entry_sender {
     unsigned retries = 0;           ///< The retransmissions since the last acknowledgement.
     std::uint64_t attempts = 0;  ///< Counts the frames for the link, and the disk's failed reads.
     bool reading = false;        ///< True while a disk read is in progress.
+    std::optional<time_point> next_send_at;  ///< The stream's turn in the budget for moves.
 
     void rewind_to(log_index from);
   };
@@ -92,6 +94,7 @@ class entry_sender {
   action action_for(const stream& flow, log_index index) const;
   log_index send_limit(const stream& flow) const;
   transfer_budget* budget_for(const stream& flow) const;
+  bool waits_for_budget(stream& flow) const;
   void send_missing(stream& flow);
   bool send_frame(stream& flow, const std::vector<log_entry>& candidates);
   void retransmit_if_due(stream& flow);

@@ -491,6 +491,31 @@ TEST(MultiWriterBudget, LimitsTheSnapshotAndTheLogOfAJoiningReplica) {
   }
 }
 
+// Each entry depends on an entry of another writer, which the budget may delay for a long time.
+TEST(MultiWriterBudget, CopiesALogInWhichTheWritersAlternate) {
+  for (const auto& [nodes, is_writer_down] : {std::pair{2u, true}, {3u, true}, {3u, false}}) {
+    auto options = elastic_options(leader_leader, nodes);
+    options.configure = [](cluster_config& config) {
+      config.log.segment_bytes = config.log.snapshot_bytes = config.log.retain_bytes = 64u << 20;
+      config.moves.bytes_per_second = 64u << 10;
+    };
+    simulated_cluster cluster{options, counter_service};
+    ASSERT_TRUE(cluster.wait_for_moves());
+    // The log has about 3 MiB, which one node sends in 48 s.
+    for (std::size_t i = 0; i < 384; ++i) {
+      const std::string writer{"abc"[i % nodes]};
+      const auto name = std::to_string(i) + std::string(4u << 10, 'x');
+      ASSERT_EQ(value_of(cluster, begin_add(cluster, writer, name)), 1);
+      cluster.advance(10ms);
+    }
+    if (is_writer_down) cluster.node("b").crash();
+    cluster.join("d");
+    EXPECT_TRUE(cluster.advance_until(
+        [&] { return first_assignment(cluster).has_replica(cluster.node("d").id()); }, 100s))
+        << nodes << " nodes, b is " << (is_writer_down ? "down" : "up");
+  }
+}
+
 // Compare scylladb/scylladb#16527: a move must cope with a node that dies for good.
 TEST(MultiWriterRebuild, ReplacesAJoiningNodeThatDiesInAnyStep) {
   for (const auto step : {move_step::copying, move_step::switching}) {

@@ -28,6 +28,18 @@ event event_queue::pop() {
   return std::move(slots_[slot]);
 }
 
+std::vector<event> event_queue::take_if(const std::function<bool(const event&)>& is_selected) {
+  std::vector<event> taken;
+  std::erase_if(heap_, [&](const entry& each) {
+    if (!is_selected(slots_[each.slot])) return false;
+    taken.push_back(std::move(slots_[each.slot]));
+    free_slots_.push_back(each.slot);
+    return true;
+  });
+  std::make_heap(heap_.begin(), heap_.end(), later_first{});
+  return taken;
+}
+
 void event_queue::clear() {
   heap_.clear();
   free_slots_.clear();

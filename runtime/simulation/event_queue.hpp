@@ -10,6 +10,7 @@
 #include <caf/actor_addr.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 namespace understudy::sim {
@@ -34,6 +35,8 @@ struct event {
   std::uint64_t start_count = 0;
   time_point deadline{};  ///< For `timer`, the deadline on the node's local clock.
   frame payload{};
+  duration sent_at{};        ///< For a frame. A slow handler sends ahead of the simulation's time.
+  bool has_arrived = false;  ///< True if the event waits for a busy or paused process.
   caf::actor_addr receiver{};
   task work{};  ///< For `timer` and `call`, the function to run.
 };
@@ -47,6 +50,8 @@ class event_queue {
   void push(duration time, event e);
   /// Removes and returns the earliest event. The queue must not be empty.
   event pop();
+  /// Removes and returns the events for which `is_selected` is true.
+  std::vector<event> take_if(const std::function<bool(const event&)>& is_selected);
   void clear();
 
  private:

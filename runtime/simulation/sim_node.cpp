@@ -304,6 +304,7 @@ void node::terminate(exit_kind kind) {
   paused_ = false;
   powered_off_ = kind == exit_kind::power_loss;
   world_.requeue(std::exchange(deferred_events_, {}));
+  world_.drop_frames_of(*process);
   world_.run_iteration(*process, [&] {
     if (process->root) caf::anon_send_exit(process->root, caf::exit_reason::kill);
     for (const auto& actor : process->extra_actors)

@@ -101,7 +101,8 @@ void world::schedule_frame(std::uint32_t from, std::uint32_t to, duration delay,
   queue_.push(now_ + delay, {.kind = damaged ? event_kind::damaged_frame : event_kind::frame,
                              .from = from,
                              .to = to,
-                             .payload = std::move(f)});
+                             .payload = std::move(f),
+                             .sent_at = now_});
 }
 
 void world::schedule_timer(const incarnation& process, duration local_delay, caf::actor receiver,
@@ -131,6 +132,15 @@ void world::requeue(std::vector<event> deferred) {
   for (auto& each : deferred) queue_.push(now_, std::move(each));
 }
 
+void world::drop_frames_of(const incarnation& process) {
+  const auto is_lost = [&](const event& each) {
+    return !each.payload.empty() && ((each.to == process.node_index && each.has_arrived) ||
+                                     (each.from == process.node_index && each.sent_at > now_));
+  };
+  for (const auto& each : queue_.take_if(is_lost))
+    network_.on_dropped(each.from, each.to, each.payload, each.sent_at > now_);
+}
+
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
   events_at_current_time_ = queue_.next_time() == now_ ? events_at_current_time_ + 1 : 0;
@@ -156,6 +166,7 @@ void world::dispatch_to_node(node& target, event& e) {
   auto bound_to_incarnation = e.kind == event_kind::timer || e.kind == event_kind::caf_timer ||
                               e.kind == event_kind::disk_job;
   if (bound_to_incarnation && (process == nullptr || process->start_count != e.start_count)) return;
+  e.has_arrived = true;
   if (target.paused()) return target.defer(std::move(e));
   if (process != nullptr && now_ < process->busy_until)
     return queue_.push(process->busy_until, std::move(e));

@@ -80,6 +80,9 @@ class world {
   void schedule_call(duration delay, std::function<void()> f);
   /// Reschedules, at the current time, the events that were deferred while a node was paused.
   void requeue(std::vector<event> deferred);
+  /// Drops the frames that end with `process`: those that have waited for it, and those that a slow
+  /// handler would have sent later.
+  void drop_frames_of(const incarnation& process);
 
   // Processes the next event. Returns false if no event is due at or before the virtual time
   // `limit`.

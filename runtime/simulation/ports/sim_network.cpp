@@ -352,6 +352,13 @@ void sim_network::on_arrival(std::size_t from, std::size_t to, frame f, bool dam
   }
 }
 
+void sim_network::on_dropped(std::size_t from, std::size_t to, const frame& f, bool is_unsent) {
+  auto& l = link_at(from, to);
+  l.inflight_bytes -= f.size();
+  ++(is_unsent ? l.stats.lost : l.stats.receiver_down);
+  if (is_unsent) l.lanes = {};  // The frame must not delay those of the sender's next process.
+}
+
 void sim_network::deliver_damaged(link& l, node& receiver, const frame& f) {
   std::vector<char> stream;
   append_frame(stream, f);

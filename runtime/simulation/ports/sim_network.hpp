@@ -160,6 +160,8 @@ class sim_network {
   /// @internal
   void on_arrival(std::size_t from, std::size_t to, frame f, bool damaged);
   /// @internal
+  void on_dropped(std::size_t from, std::size_t to, const frame& f, bool is_unsent);
+  /// @internal
   void grow(std::size_t nodes);
   /// Returns true if the link from `from` to `to` is currently cut.
   /// @internal

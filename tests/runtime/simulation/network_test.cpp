@@ -2,6 +2,7 @@
 /// partitions, corruption and bandwidth limits.
 
 #include "runtime/simulation/gtest.hpp"
+#include "runtime/simulation/simulate_work.hpp"
 #include "tests/runtime/simulation/toy.hpp"
 
 #include <algorithm>
@@ -44,6 +45,32 @@ TEST_F(SimulatedNetwork, DropsTheConfiguredFractionOfFrames) {
   EXPECT_NEAR(static_cast<double>(counts.lost) / static_cast<double>(counts.sent), 0.1, 0.02);
   sim.network().heal();
   EXPECT_GE(received_during(1s, "a", "b"), 999u);
+}
+
+TEST_F(SimulatedNetwork, ARestartLosesTheFramesThatWaitedForTheProcess) {
+  sim.node("b").call([] { simulate_work(500ms); });
+  sim.run_for(400ms);
+  sim.node("b").restart();
+  EXPECT_LE(received_during(200ms, "a", "b"), 201u);
+  sim.node("b").pause();
+  sim.run_for(400ms);
+  sim.node("b").restart();
+  EXPECT_LE(received_during(200ms, "a", "b"), 201u);
+}
+
+TEST_F(SimulatedNetwork, AProcessThatEndsInASlowHandlerSendsNothingMore) {
+  const auto send_late = [a = sim.node("a").context(), b = sim.node("b").id()] {
+    simulate_work(500ms);
+    (void)a->send(b, make_frame<message::Heartbeat>(
+                         {0, {a->id, {}}, toy::heartbeat_actor_key(), {}},
+                         [](message::Heartbeat::Builder out) { out.setSequence(1'000'000); }));
+  };
+  sim.node("a").call(send_late);
+  sim.node("a").restart();
+  EXPECT_GE(received_during(100ms, "a", "b"), 99u) << "the new process has a new connection";
+  sim.run_for(1s);
+  const auto& order = seen->order[{"a", "b"}];
+  EXPECT_LT(std::ranges::max(order), 1'000'000u);
 }
 
 TEST_F(SimulatedNetwork, AppliesTheConfiguredDelay) {

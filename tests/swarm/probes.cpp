@@ -267,6 +267,9 @@ std::string find_false_signal(deployment& cluster) {
     // A retiring replica on a hung disk cannot catch up, although the other replicas serve.
     if (cluster.damage.faults.contains(fault_kind::hang_disk) && is_retiring(cluster, name, reason))
       continue;
+    // A replica has caught up only once it has synced the entries.
+    if (cluster.world().node(name).disk().hanging() && reason.find("is catching up") != reason.npos)
+      continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())
       return "a node serves and has caught up, but is not ready: " + name + ": " + reason;

@@ -235,7 +235,8 @@ void role_supervisor::send_status(const understudy::sender& from) {
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
         status.setName(group_->name);
-        status.setRole(static_cast<message::Role>(current_role()));
+        status.setRole(granter_ ? static_cast<message::Role>(current_role())
+                                : message::Role::OPENING);
         status.setEpoch(epoch_.value);
         status.setCaughtUp(true);
         status.setIncomplete(granter_ && granter_->granters().has_replica(node().id) &&

@@ -88,6 +88,13 @@ failure refused_recovery(const std::string& reason, errc code = errc::invalid_in
   return {code, "nothing was changed: " + reason};
 }
 
+failure not_loaded(const std::string& node, const std::string& group) {
+  return refused_recovery(
+      fmt::format("{0} has not loaded its replica of \"{1}\"; wait, or read the events of {0}",
+                  node, group),
+      errc::unreachable);
+}
+
 class recovery_planner {
  public:
   recovery_planner(const cluster_view& view, const node_statuses& statuses)
@@ -103,9 +110,9 @@ class recovery_planner {
     plan_.order.view_version = view_.version;
     for (const auto& [name, group] : view_.placements)
       for (std::uint32_t i = 0; i < group.partitions.size() && !view_.is_dropped(name); ++i)
-        if (group.kind != group_kind::raft)
-          plan_by_assignment(name, i);
-        else if (const auto planned = plan_by_logs(name, i); !planned)
+        if (const auto planned = group.kind == group_kind::raft ? plan_by_logs(name, i)
+                                                                : plan_by_assignment(name, i);
+            !planned)
           return planned.error();
     for (const auto& [name, reported] : statuses_)
       if (plan_.order.includes_metadata_group() && reported.getViewVersion() != view_.version)
@@ -184,10 +191,28 @@ class recovery_planner {
            2 * std::ranges::count_if(sources, has_begun) < std::ssize(sources);
   }
 
+  /// Fails if the group has lost a node, and a survivor does not know yet whether it is empty.
+  status check_loaded(const std::string& name, const assignment& row,
+                      const surviving_replicas& replicas) const {
+    const auto& sources = row.previous.empty() ? row.replicas : row.previous;
+    if (std::ranges::all_of(sources, [this](node_id each) { return survives(each); }) ||
+        find_node_without(name, row, statuses_))
+      return done{};
+    for (const auto id : sources) {
+      if (!survives(id)) continue;
+      const auto& node = view_.find(id)->name;
+      const auto found = replicas.find(node);
+      if (row.involves(id) &&
+          (found == replicas.end() || found->second.getRole() == message::Role::OPENING))
+        return not_loaded(node, name);
+    }
+    return done{};
+  }
+
   /// During a move, both the old and the new replicas need a surviving majority. If d is replacing
   /// a among a, b and c, and a and b are lost, then c and d are a majority of the new replicas, but
   /// d may have no data yet.
-  void plan_by_assignment(const std::string& name, std::uint32_t index) {
+  status plan_by_assignment(const std::string& name, std::uint32_t index) {
     const auto& row = *view_.find_assignment(name, index);
     const auto lacks_majority = [this](const std::vector<node_id>& nodes) {
       const auto count =
@@ -196,7 +221,7 @@ class recovery_planner {
     };
     if (!lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
         !waits_for_lost_node(row, replicas_[{name, index}]))
-      return;
+      return check_loaded(name, row, replicas_[{name, index}]);
     std::vector<std::string> names;
     for (const auto each : row.involved_nodes())
       if (survives(each)) names.push_back(view_.find(each)->name);
@@ -209,6 +234,7 @@ class recovery_planner {
                   : fmt::format("continues with the records of {}. ALL WRITES THAT HAVE NOT "
                                 "ARRIVED THERE ARE LOST, even if they were acknowledged.",
                                 fmt::join(names, ", ")));
+    return done{};
   }
 
   status plan_by_logs(const std::string& name, std::uint32_t index) {
@@ -228,11 +254,7 @@ class recovery_planner {
       const auto& node = *view_.find(id);
       const auto found = replicas.find(node.name);
       if (found == replicas.end() || found->second.getRole() == message::Role::PROXY)
-        return refused_recovery(
-            fmt::format(
-                "{0} has not loaded its replica of \"{1}\"; wait, or read the events of {0}",
-                node.name, name),
-            errc::unreachable);
+        return not_loaded(node.name, name);
       if ((node.is_witness && !is_metadata) || found->second.getIncomplete()) continue;
       if (best == nullptr || log_end_of(found->second) > log_end_of(best->second)) best = &*found;
     }

@@ -162,7 +162,8 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
     const auto reason = service.type == service_layout::kind::singleton
                             ? "no node runs the singleton " + service.name
                             : "no node holds the virtual addresses of " + service.name;
-    if (partition.voters >= partition.needed + missing.size()) return {level, reason, wait_advice};
+    if (partition.voters >= partition.needed + missing.size())
+      return {level, reason, outage_advice(health, partition, {}, false)};
     return {level, reason + ", because " + unreachable_text(missing),
             start_text(missing, partition.needed + missing.size() - partition.voters) +
                 (health.metadata.replicas == 0

@@ -310,6 +310,18 @@ TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
   EXPECT_THAT(verdict(), StartsWith("degraded: node a is unreachable; one more failure can stop"));
 }
 
+TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForAGranterThatHasLeft) {
+  config.services.clear();
+  config.singletons.emplace_back().name = "tickets";
+  use_view_of("abc");
+  view.placements["tickets"] = {
+      .kind = group_kind::lease,
+      .partitions = {{.replicas = ids("abc"), .step = move_step::switching, .retiring = ids("x")}}};
+  for (const auto* node : {"a", "b", "c"})
+    report(node, "abc", R"("name":"tickets",)" + replica("passive", ""));
+  EXPECT_THAT(verdict(), HasSubstr("if nothing changes, run the command recover"));
+}
+
 TEST_F(Verdict, NamesTwoActiveNodes) {
   config.services.clear();
   config.singletons.emplace_back().name = "tickets";

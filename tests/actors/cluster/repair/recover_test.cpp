@@ -244,6 +244,17 @@ TEST(Recover, ServesFromAJoiningReplicaThatHasCopiedNothing) {
   EXPECT_EQ(run.await_healthy(), "");
 }
 
+TEST(Recover, WaitsUntilASurvivorKnowsWhetherItHasLostItsData) {
+  operated_cluster run{options_for(replication_pattern::leaderless, 5, 5)};
+  lose(run, {"e"});
+  run.node("d").restart_empty();
+  run.world.run_for(2s);
+  run.node("d").restart();
+  EXPECT_THAT(run.console.recover({"e"}), HasSubstr("courier/2 continues"));
+  ASSERT_EQ(run.settle(), "");
+  EXPECT_EQ(run.increment("a", 2), counters);
+}
+
 TEST(Recover, RaisesTheFencingTokenOfASingleton) {
   operated_cluster run{with_singleton(options_for(raft_pattern, 3, 1))};
   lose(run, {"a"});

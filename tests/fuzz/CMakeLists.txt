@@ -84,7 +84,7 @@ fuzz_target(resp
 fuzz_target(users
             SOURCES tests/fuzz/users_fuzz.cpp LINK us_runtime
             PRODUCT runtime/users/user_table.cpp runtime/config/toml_file.cpp runtime/config/toml_reader.cpp
-                    runtime/config/variables.cpp
+                    runtime/config/variables.cpp runtime/service/principal.cpp
             LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
             SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_crdt

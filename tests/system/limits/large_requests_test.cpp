@@ -42,6 +42,7 @@ void expect_values(const process_cluster& cluster) {
   }
 }
 
+#ifndef __SANITIZE_ADDRESS__
 /// Returns the number of minor page faults of `process` (field 10 of /proc/PID/stat).
 std::uint64_t page_faults(pid_t process) {
   std::ifstream in{"/proc/" + std::to_string(process) + "/stat"};
@@ -52,7 +53,6 @@ std::uint64_t page_faults(pid_t process) {
   return faults;
 }
 
-#ifndef __SANITIZE_ADDRESS__
 // Fresh memory from the kernel costs one page fault per 4 KiB, and the node serves no requests
 // during a page fault.
 TEST(LargeRequests, ReuseTheMemoryOfEarlierRequests) {

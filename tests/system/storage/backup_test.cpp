@@ -93,6 +93,9 @@ TEST_F(BackupCommands, FreezeTheClusterAndMultiplyItsPartitions) {
 }
 
 TEST(BackupAtTheMemoryLimit, AnUnfinishedRestoreIsVisibleAndCanBeRepeated) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+  GTEST_SKIP() << "the sanitizer's own memory exceeds the limit";
+#endif
   process_cluster source{{"a"}, "", "", "lan"};
   ASSERT_NO_FATAL_FAILURE(start_and_wait(source));
   redis_client client{source.redis_port("a"), 30'000};

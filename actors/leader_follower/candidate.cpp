@@ -1,8 +1,10 @@
 #include "actors/leader_follower/candidate.hpp"
 
 #include "actors/leader_follower/election/vote_messages.hpp"
+#include "actors/leader_follower/membership/move_rules.hpp"
 #include "actors/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/leader_follower/recovery/rollback_detector.hpp"
+#include "actors/replica/reporting.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
@@ -93,7 +95,30 @@ void campaign(candidate_actor* self) {
   if (s.by_transfer && !s.own_vote_durable) request_votes(self, false);
 }
 
+/// Returns the replicas that the group has gained since a rolled-back log was written, if that log
+/// names this node as the only voter.
+///
+/// Suppose that the files of a are backed up, the group grows to a, b and c, and the files are
+/// restored. No other voter could refuse a, so a would start a second history next to b and c.
+std::vector<std::string> forgotten_replicas(candidate_actor* self) {
+  const auto assigned = self->group().current_assignment();
+  if (!self->store().recovery.rolled_back || self->configuration().voter_count() > 1 || !assigned ||
+      assigned->surviving_disk != 0)
+    return {};
+  std::vector<std::string> names;
+  for (const auto each : assigned->replicas)
+    if (each != self->node().id && !rules::is_joining(*assigned, each))
+      names.push_back(self->node().name_of(each));
+  return names;
+}
+
 void start_pre_vote(candidate_actor* self) {
+  if (const auto forgotten = forgotten_replicas(self); !forgotten.empty()) {
+    self->announce_leader(
+        {}, waiting_for_nodes_text(forgotten, "the files of " + self->node().name +
+                                                  " are older than the group's other replicas"));
+    return schedule_retry(self);
+  }
   auto& s = self->state;
   s.current_phase = candidate_state::phase::pre_vote;
   s.tally = rules::vote_tally{self->configuration().voters()};

@@ -8,6 +8,7 @@
 #include "actors/cluster/planner.hpp"
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/simulated_console.hpp"
 
@@ -222,6 +223,30 @@ TEST_P(ElasticRecovery, ANodeReturnsWithADiskImageFromBeforeTheMoves) {
       run.world.node("d").crash();
       EXPECT_EQ(increment_numbered(run.client("e"), 4), numbered_counters);
     }
+}
+
+// The copied logs name node a as the only voter, so it would need nobody else's vote.
+TEST(CopiedFiles, OfTheOnlyReplicaElectNoLeaderOnceTheGroupHasGrown) {
+  recoverable_cluster run{three_replicas_of(replication_pattern::leader_follower, 1, 1)};
+  const auto copy = run.world.node("a").disk().back_up();
+  for (const auto* added : {"b", "c"}) run.operations.join(added, {}, false);
+  ASSERT_EQ(run.settle(), "");
+  ASSERT_EQ(increment_numbered(run.client("a"), 2), numbered_counters);
+  const auto view = run.operations.view();
+
+  auto& a = run.world.node("a");
+  a.crash();
+  a.disk().restore(copy, true);
+  // A starting node fetches the view from its peers.
+  ASSERT_TRUE(
+      store_view(*sim::make_disk_port(std::make_shared<sim::disk_access>(a.disk())), *view));
+  run.world.network().isolate({"a"});
+  a.start();
+  run.world.run_for(5s);
+  EXPECT_EQ(add_to_numbered(run.client("a"), 0, 1), -1);
+  run.world.network().heal();
+  run.world.run_for(5s);
+  EXPECT_EQ(increment_numbered(run.client("a"), 3), numbered_counters);
 }
 
 // -- Backup and restore

@@ -92,7 +92,11 @@ void deployment::add_checks() {
                ? messages_.violation()
                : std::nullopt;
   });
-  world_.set_disk_loss_guard([this](const std::string& name) { return try_lose_disk(name); });
+  world_.set_disk_loss_guard([this](const std::string& name) {
+    // docs/operate/recovery.md: a node that knows no other node is reset with `run --join`.
+    const auto& host = machines.at(name);
+    return (host.joined || host.file.nodes.size() > 1) && try_lose_disk(name);
+  });
 }
 
 std::optional<std::string> deployment::check_replica(sim::node& host, const inspectable& replica) {

@@ -257,6 +257,7 @@ class Status(unittest.TestCase):
 
     def test_is_degraded_while_writes_are_refused_below_the_memory_limit(self):
         with OperatedCluster("", partitions=1, node_settings={"c": 'memory_max = "128MiB"'}) as cluster:
+            cluster.skip_if_sanitized()
             cluster.start("abc")
             cluster.wait_until_settled()
             cluster.wait_until("a to lead", lambda: cluster.command("lead --node a", code=None) and

@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import random
+import re
 import socket
 import subprocess
 import sys
@@ -59,6 +60,11 @@ class OperatedCluster(Cluster):
             finally:
                 self.kill_all()
         super().__exit__(error, *details)
+
+    def skip_if_sanitized(self):
+        """Skips a test with a low memory limit."""
+        if re.search(rb"__[at]san_init", self.program.read_bytes()):
+            raise unittest.SkipTest("a sanitizer needs more memory")
 
     def kill(self, node):
         self.connections.pop(node, None)

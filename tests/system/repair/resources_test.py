@@ -45,8 +45,7 @@ def start_in_cgroup(cluster, node, mebibytes):
     own = re.search(r":memory:(.*)", pathlib.Path("/proc/self/cgroup").read_text())
     if not own or not os.access(parent := f"/sys/fs/cgroup/memory{own[1]}", os.W_OK):
         raise unittest.SkipTest("needs memory cgroups v1")
-    if re.search(rb"__[at]san_init", cluster.program.read_bytes()):
-        raise unittest.SkipTest("a sanitizer needs more memory")
+    cluster.skip_if_sanitized()
     (group := pathlib.Path(parent, f"understudy-{os.getpid()}-{node}")).mkdir()
     cluster.cleanups.callback(group.rmdir)
     (group / "memory.limit_in_bytes").write_text(f"{mebibytes}M")

@@ -121,11 +121,12 @@ TEST_F(DamagedSnapshot, IsNotAssumedAfterATransientReadError) {
   }
 }
 
-// One node misreads one SST block once while serving a client's read.
+// A follower misreads one SST block once while serving a client's read. A leader might read no
+// block at all, because its sweep for expired keys fills the block cache.
 TEST_F(DamagedRecords, AreNotAssumedAfterATransientReadError) {
   const auto victim = kill_a_follower_after(500);
   cluster_.start(victim);
-  make_leader(victim);
+  ASSERT_TRUE(cluster_.wait_until_ready());
   disk(victim).set("read flip .sst times=1");
   EXPECT_TRUE(read_until_logged(victim, "Corruption: ")) << cluster_.output(victim);
   EXPECT_EQ(disk(victim).hits(), 1u);

@@ -25,6 +25,9 @@ using std::chrono::milliseconds;
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
+/// The local pauses that can excuse one silence of a peer. The loop reads its links in between.
+constexpr int excusing_pauses_max = 16;
+
 /// Twice the longest interval at which a node dials a peer that has just started.
 constexpr duration cut_link_delay_min = std::chrono::seconds{2};
 
@@ -44,6 +47,8 @@ struct monitored_node {
   /// Until this time, heartbeats of `ended_incarnation` are ignored as delayed.
   time_point ignore_ended_until;
   std::optional<time_point> last_contact;
+  int local_pauses = 0;          ///< The pauses of the local process since the last sign of life.
+  time_point grace_until;        ///< A local pause excuses the silence until this time.
   bool suspected_early = false;  ///< True if only the early watchers were notified of a suspicion.
   metrics::gauge alive_gauge;
 };
@@ -100,7 +105,6 @@ class heartbeat_monitor final : public node_actor {
   metrics::histogram loop_delays_ = node().metrics->make_histogram(
       "understudy_event_loop_delay_seconds", "Time by which the heartbeat timer fired late");
   time_point on_schedule_since_;  ///< The time since which no local tick has been late.
-  time_point grace_until_;
   metrics::counter local_pauses_;
   clock_skew_monitor skew_monitor_;
   speed_monitor speed_monitor_{node()};
@@ -174,7 +178,7 @@ caf::behavior heartbeat_monitor::make_behavior() {
     if (exit.reason == caf::exit_reason::user_shutdown) send_leave();
     quit(exit.reason);
   });
-  tick_due_ = grace_until_ = on_schedule_since_ = now();
+  tick_due_ = on_schedule_since_ = now();
   tick();
   dispatch_table table{{
       on<message::Heartbeat>(
@@ -215,8 +219,8 @@ void heartbeat_monitor::tick() {
   if (speed_monitor_.tick())
     post(node().registry->find(partition_manager_key()), conditions_changed{});
   send_heartbeats();
-  if (time >= grace_until_)
-    for (auto& target : nodes_) check_liveness(target, time);
+  for (auto& target : nodes_)
+    if (time >= target.grace_until) check_liveness(target, time);
   if (time >= clock_check_due_) check_clocks(time);
   tick_due_ = time + node().timing.heartbeat;
   after(node().timing.heartbeat, [this] { tick(); });
@@ -329,11 +333,16 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
 }
 
 // Starts a grace period after the local process was paused or starved of CPU. Heartbeats missed
-// during the pause are no evidence that a peer has failed.
+// during the pause are no evidence that a peer has failed. The grace is limited, because an
+// overloaded node is late at every tick, and would otherwise never notice a dead peer.
 void heartbeat_monitor::discount_local_pause(time_point time) {
   local_pauses_.add();
-  grace_until_ = time + node().timing.heartbeat_timeout;
-  for (auto& target : nodes_) target.detector.skip_interval(time);
+  for (auto& target : nodes_) {
+    if (target.local_pauses == excusing_pauses_max) continue;
+    ++target.local_pauses;
+    target.grace_until = time + node().timing.heartbeat_timeout;
+    target.detector.skip_interval(time);
+  }
   auto delay = std::chrono::duration_cast<milliseconds>(time - tick_due_);
   node().ports.log->write(severity::warning, "heartbeat_late", {{"late_ms", delay.count()}});
 }
@@ -347,6 +356,7 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
   const auto last_busy = node().ports.busy_heartbeat->last_busy_at(target.identity.id);
   if (time - last_busy < target.detector.silence(time)) {
     target.detector.skip_interval(last_busy);
+    target.local_pauses = 0;
     node().failures->record_busy_loop(last_busy - target.last_contact.value_or(last_busy), time,
                                       node().timing.request_timeout);
   }
@@ -379,6 +389,7 @@ void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incar
   target.incarnation = incarnation;
   target.detector.record_heartbeat(time);
   target.last_contact = time;
+  target.local_pauses = 0;
   if (table_) table_->record_contact(target.identity.id, time);
   const bool suspected_early = std::exchange(target.suspected_early, false);
   if (restarted)

@@ -257,6 +257,17 @@ TEST_F(HeartbeatMonitor, RestartsHeartbeatTimeoutAfterLocalPause) {
   EXPECT_EQ(state_of("c").state, node_state::alive);
 }
 
+TEST_F(HeartbeatMonitor, SuspectsASilentNodeAlthoughEveryLocalTickIsLate) {
+  heartbeats_for(seconds{1});
+  for (int i = 0; i < 20; ++i) {
+    a.pause_for(milliseconds{250});
+    a.advance(milliseconds{0});
+    heartbeat("c");
+    ASSERT_EQ(state_of("c").state, node_state::alive);
+  }
+  EXPECT_EQ(state_of("b").state, node_state::suspected);
+}
+
 TEST_F(HeartbeatMonitor, SuspectsNodeImmediatelyOnLeave) {
   heartbeats_for(seconds{1});
   receive<message::Leave>("b", 1);

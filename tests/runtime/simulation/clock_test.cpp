@@ -101,7 +101,8 @@ struct SimulatedCafClock : testing::Test {
 
   caf::actor spawn(const std::string& name, const plain_actor& body) {
     return sim.node(name).spawn([&](caf::actor_system& system, const node_ptr&) {
-      return system.spawn([body](caf::event_based_actor* self) { return body(self); });
+      // Without an argument, CAF 0.17 dereferences a null pointer, which UBSan reports.
+      return system.spawn([body](caf::event_based_actor* self, int) { return body(self); }, 0);
     });
   }
   /// Returns an actor that sends one delayed message to itself for each of `delays`.

@@ -178,7 +178,8 @@ TEST_F(SimulatedCafClock, DropsTheTimersOfACrashedNode) {
   spawn("a", delayed_sender({1s}));
   spawn("a", [this](caf::event_based_actor* self) -> caf::behavior {
     self->spawn(
-        [body = delayed_sender({1s})](caf::event_based_actor* child) { return body(child); });
+        [body = delayed_sender({1s})](caf::event_based_actor* child, int) { return body(child); },
+        0);
     return {};
   });
   spawn("b", delayed_sender({2s}));

@@ -11,6 +11,11 @@ add_test(NAME docs_reference_test
                  -P ${PROJECT_SOURCE_DIR}/cmake/BuildReference.cmake)
 set_tests_properties(docs_links_test docs_settings_test docs_reference_test PROPERTIES LABELS unit)
 
+set(page_timeout 300)
+if(UNDERSTUDY_SANITIZE)
+  set(page_timeout 1800)
+endif()
+
 # A page test needs private Linux namespaces. The test is skipped in a container that forbids
 # namespaces.
 foreach(page README start/first-service start/lab write/testing patterns/active-active patterns/active-passive patterns/conflicts
@@ -23,7 +28,7 @@ foreach(page README start/first-service start/lab write/testing patterns/active-
   get_filename_component(name ${page} NAME)
   add_test(NAME docs_${name}_test
            COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
-  set_tests_properties(docs_${name}_test PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
+  set_tests_properties(docs_${name}_test PROPERTIES LABELS cluster TIMEOUT ${page_timeout} SKIP_RETURN_CODE 77)
 endforeach()
 # The page's lease lasts 60 ms, so the load of other tests would cause a failover.
 set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)

@@ -179,7 +179,7 @@ void node::resume() {
   world_.log_event("resume " + name_);
   paused_ = false;
   end_stall();
-  world_.requeue(std::exchange(deferred_events_, {}));
+  world_.requeue(*incarnation_, std::exchange(deferred_events_, {}));
 }
 
 void node::defer(event e) {
@@ -303,8 +303,7 @@ void node::terminate(exit_kind kind) {
   incarnation_.reset();
   paused_ = false;
   powered_off_ = kind == exit_kind::power_loss;
-  world_.requeue(std::exchange(deferred_events_, {}));
-  world_.drop_frames_of(*process);
+  world_.requeue(*process, std::exchange(deferred_events_, {}));
   world_.run_iteration(*process, [&] {
     if (process->root) caf::anon_send_exit(process->root, caf::exit_reason::kill);
     for (const auto& actor : process->extra_actors)

@@ -128,8 +128,9 @@ void world::schedule_call(duration delay, std::function<void()> f) {
               {.kind = event_kind::call, .work = task{std::move(f)}});
 }
 
-void world::requeue(std::vector<event> deferred) {
+void world::requeue(const incarnation& process, std::vector<event> deferred) {
   for (auto& each : deferred) queue_.push(now_, std::move(each));
+  if (!process.alive) drop_frames_of(process);
 }
 
 void world::drop_frames_of(const incarnation& process) {

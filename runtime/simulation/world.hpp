@@ -78,11 +78,9 @@ class world {
                       task work);
   void schedule_disk_job(const incarnation& process, std::size_t lane, duration delay);
   void schedule_call(duration delay, std::function<void()> f);
-  /// Reschedules, at the current time, the events that were deferred while a node was paused.
-  void requeue(std::vector<event> deferred);
-  /// Drops the frames that end with `process`: those that have waited for it, and those that a slow
-  /// handler would have sent later.
-  void drop_frames_of(const incarnation& process);
+  /// Reschedules, at the current time, the events that were deferred while `process` was paused. If
+  /// the process has ended, drops its frames.
+  void requeue(const incarnation& process, std::vector<event> deferred);
 
   // Processes the next event. Returns false if no event is due at or before the virtual time
   // `limit`.
@@ -123,6 +121,9 @@ class world {
 
   /// Advances the time within the running iteration of `process`. See simulate_work().
   void spend_time(incarnation& process, duration length);
+  /// Drops the frames that end with `process`: those that have waited for it, and those that a slow
+  /// handler would have sent later.
+  void drop_frames_of(const incarnation& process);
   std::size_t run_actors(const incarnation& process);
   void dispatch(event e);
   void dispatch_to_node(node& target, event& e);

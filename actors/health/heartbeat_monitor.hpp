@@ -17,6 +17,7 @@
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.
+/// Only a limited number of pauses can excuse the same silence of a peer.
 ///
 /// A node whose event loop is stuck in one long task sends "busy heartbeats" from another thread
 /// (see runtime/ports/busy_heartbeat.hpp). The monitor does not suspect such a node.

@@ -183,9 +183,12 @@ class partition_assessor {
       find_reason();
       if (is_split && health_.serving >= health_.needed)
         health_.reason = "the replicas cannot reach each other";
-      if (is_raft && !health_.leader)
+      if (is_raft && !health_.leader) {
         health_.blocking_voter =
             health_.is_frozen ? find_barred_survivor(*row) : find_blocking_voter();
+        if (health_.blocking_voter && !health_.is_frozen)
+          health_.barred_voter = find_barred_voter();
+      }
       health_.leader.reset();
     }
     return std::move(health_);
@@ -339,6 +342,25 @@ class partition_assessor {
                                                      reports_[i]->getLastIndex(), may_lead, i}});
     }
     return best && !std::get<2>(*best) ? std::optional{std::get<3>(*best)} : std::nullopt;
+  }
+
+  /// Requires a report from each voter.
+  std::optional<std::size_t> find_barred_voter() const {
+    std::optional<std::tuple<std::uint64_t, std::uint64_t, std::size_t>> best;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!is_voter_[i]) continue;
+      bool is_witness = false, is_barred = false;
+      for (const auto member : reports_[i]->getMembers())
+        if (member.getName() == nodes_[i].name) {
+          is_witness = member.getKind() == "witness";
+          is_barred = member.getPriority() == 0;
+        }
+      if (is_witness) continue;
+      if (!is_barred) return std::nullopt;
+      best = std::max(best, std::optional{std::tuple{reports_[i]->getLastEpoch(),
+                                                     reports_[i]->getLastIndex(), i}});
+    }
+    return best ? std::optional{std::get<2>(*best)} : std::nullopt;
   }
 
   bool is_serving(std::size_t node) const {

@@ -127,6 +127,8 @@ struct partition_health {
   bool has_departed_replica = false;  ///< True if the assignment lists a node that has left.
   /// A witness or a node with priority 0 whose log is longer than that of every possible leader.
   std::optional<std::size_t> blocking_voter = {};
+  /// If no voter may lead: the voter with priority 0 that has the newest entries.
+  std::optional<std::size_t> barred_voter = {};
   std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.
 };
 

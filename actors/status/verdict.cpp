@@ -114,6 +114,10 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
                                subject.ends_with("have") ? "their" : "its", join_names(recovering),
                                recovering.size() == 1 ? "its disk" : "their disks"),
                    "restore these disks, or run " + recover_command(health)};
+  if (const auto at = partition.barred_voter)
+    return finding{
+        level, subject + " no leader, because each replica has priority 0 or is a witness",
+        fmt::format("raise the priority of {} above 0, and restart it", health.nodes[*at].name)};
   if (const auto at = partition.blocking_voter)
     return finding{
         level,

@@ -196,6 +196,14 @@ std::string cluster_operator::continue_recovery() {
   const bool had_lost_commits = std::exchange(cluster_.damage.has_lost_commits, true);
   auto output = cluster_.console().start_recovery(listed);
   cluster_.note("operator: recover: " + output);
+  // The survivors may have missed the removal of a node. The command then asks for that node.
+  for (const auto& each : view->nodes)
+    if (output.find("no status from " + each.name) != output.npos &&
+        !cluster_.view()->find(each.id) && std::ranges::count(lost_, each.name) == 0) {
+      lost_.push_back(each.name);
+      cluster_.machines.at(each.name).is_lost = true;
+      cluster_.world().node(each.name).crash();
+    }
   if (output != "no group lacks a majority") return "recover: " + output;
   cluster_.damage.has_lost_commits = had_lost_commits;
   for (const auto& name : std::exchange(lost_, {})) {

@@ -183,12 +183,10 @@ class partition_assessor {
       find_reason();
       if (is_split && health_.serving >= health_.needed)
         health_.reason = "the replicas cannot reach each other";
-      if (is_raft && !health_.leader) {
-        health_.blocking_voter =
-            health_.is_frozen ? find_barred_survivor(*row) : find_blocking_voter();
-        if (health_.blocking_voter && !health_.is_frozen)
-          health_.barred_voter = find_barred_voter();
-      }
+      if (health_.is_frozen && !health_.leader)
+        health_.barred_voter = find_barred_survivor(*row);
+      else if (is_raft && !health_.leader)
+        find_blocking_voter();
       health_.leader.reset();
     }
     return std::move(health_);
@@ -327,40 +325,34 @@ class partition_assessor {
     return std::nullopt;
   }
 
-  /// Returns nullopt unless all voters have reported.
-  std::optional<std::size_t> find_blocking_voter() const {
-    std::optional<std::tuple<std::uint64_t, std::uint64_t, bool, std::size_t>> best;
+  /// Finds the voter that cannot lead and keeps the others from an election, if all voters have
+  /// reported. A node with priority 0 comes first, because a higher priority loses no entries.
+  void find_blocking_voter() {
+    struct voter {
+      std::uint64_t last_epoch = 0, last_index = 0;
+      bool may_lead = true, is_barred = false;
+      std::size_t node = 0;
+      auto operator<=>(const voter&) const = default;
+    };
+    std::optional<voter> best, best_with_records;
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (!is_voter_[i]) continue;
-      if (!reports_[i] || reports_[i]->getRole() == message::Role::UNKNOWN) return std::nullopt;
-      bool may_lead = true;
-      for (const auto member : reports_[i]->getMembers())
-        if (member.getName() == nodes_[i].name)
-          may_lead = member.getPriority() > 0 && member.getKind() != "witness" &&
-                     !reports_[i]->getIncomplete();
-      best = std::max(best, std::optional{std::tuple{reports_[i]->getLastEpoch(),
-                                                     reports_[i]->getLastIndex(), may_lead, i}});
+      if (!reports_[i] || reports_[i]->getRole() == message::Role::UNKNOWN) return;
+      voter next{reports_[i]->getLastEpoch(), reports_[i]->getLastIndex(), true, false, i};
+      bool is_witness = false;
+      for (const auto member : reports_[i]->getMembers()) {
+        if (member.getName() != nodes_[i].name) continue;
+        is_witness = member.getKind() == "witness";
+        next.is_barred = !is_witness && member.getPriority() == 0;
+        next.may_lead = !is_witness && !next.is_barred && !reports_[i]->getIncomplete();
+      }
+      best = std::max(best, std::optional{next});
+      if (!is_witness) best_with_records = std::max(best_with_records, std::optional{next});
     }
-    return best && !std::get<2>(*best) ? std::optional{std::get<3>(*best)} : std::nullopt;
-  }
-
-  /// Requires a report from each voter.
-  std::optional<std::size_t> find_barred_voter() const {
-    std::optional<std::tuple<std::uint64_t, std::uint64_t, std::size_t>> best;
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (!is_voter_[i]) continue;
-      bool is_witness = false, is_barred = false;
-      for (const auto member : reports_[i]->getMembers())
-        if (member.getName() == nodes_[i].name) {
-          is_witness = member.getKind() == "witness";
-          is_barred = member.getPriority() == 0;
-        }
-      if (is_witness) continue;
-      if (!is_barred) return std::nullopt;
-      best = std::max(best, std::optional{std::tuple{reports_[i]->getLastEpoch(),
-                                                     reports_[i]->getLastIndex(), i}});
-    }
-    return best ? std::optional{std::get<2>(*best)} : std::nullopt;
+    if (best_with_records && best_with_records->is_barred)
+      health_.barred_voter = best_with_records->node;
+    else if (best && !best->may_lead)
+      health_.blocking_voter = best->node;
   }
 
   bool is_serving(std::size_t node) const {

@@ -97,7 +97,7 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   constexpr auto level = health_level::unavailable;
   const auto recovering =
       names_where(health, [&](std::size_t i) { return partition.replicas[i].is_recovering; });
-  if (const auto at = partition.blocking_voter; at && partition.is_frozen)
+  if (const auto at = partition.barred_voter; at && partition.is_frozen)
     return finding{level,
                    fmt::format("{} no leader, because a recovery has not finished: only {}, which "
                                "cannot lead, has the newest entries",
@@ -115,16 +115,19 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
                                recovering.size() == 1 ? "its disk" : "their disks"),
                    "restore these disks, or run " + recover_command(health)};
   if (const auto at = partition.barred_voter)
-    return finding{
-        level, subject + " no leader, because each replica has priority 0 or is a witness",
-        fmt::format("raise the priority of {} above 0, and restart it", health.nodes[*at].name)};
+    return finding{level,
+                   fmt::format("{} no leader, because {} has priority 0, and no replica that may "
+                               "lead has all its entries",
+                               subject, health.nodes[*at].name),
+                   fmt::format("wait a few seconds; if nothing changes, raise the priority of {} "
+                               "above 0, and restart it",
+                               health.nodes[*at].name)};
   if (const auto at = partition.blocking_voter)
     return finding{
         level,
         fmt::format("{} no leader, because only {}, which cannot lead, has the newest entries",
                     subject, health.nodes[*at].name),
-        "wait a few seconds; if that node has priority 0, then raise the priority and restart it; "
-        "if it is a witness and the lost entries cannot return, run " +
+        "wait a few seconds; if the other replicas have lost these entries for good, run " +
             recover_command(health)};
   if (partition.cannot_commit && recovering.empty())
     return finding{level, subject + " no quorum: " + partition.reason,

@@ -162,6 +162,7 @@ class fake_replica final : public understudy::node_actor {
                           ? understudy::message::Reason::NONE
                           : script_->reason);
       reply.setText(script_->outcome == understudy::message::Outcome::DONE ? "" : "no space left");
+      if (script_->outcome != understudy::message::Outcome::DONE) return;
       reply.setBody({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
     });
   }

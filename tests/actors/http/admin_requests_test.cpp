@@ -212,8 +212,7 @@ TEST_F(AdminApi, DistinguishesRejectedFromUnknownOutcomes) {
   script->outcome = understudy::message::Outcome::REJECTED;
   auto rejected = post("things/Everything", R"({"text":"x"})");
   EXPECT_EQ(rejected.status, 503);
-  EXPECT_EQ(rejected.body,
-            R"({"outcome":"rejected","reason":"diskFull","text":"no space left","code":""})");
+  EXPECT_EQ(rejected.body, R"({"outcome":"rejected","reason":"diskFull","text":"no space left"})");
   script->reason = understudy::message::Reason::FAILED;
   EXPECT_EQ(post("things/Everything", R"({"text":"x"})").status, 422)
       << "rejected by the service's handler";

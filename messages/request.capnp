@@ -185,8 +185,10 @@ struct Reply {
   # If the outcome is `done` and the request had ifMatch: the new digest of the changed records. 0
   # if unknown.
   isFinal @7 :Bool;
-  # If the outcome is `rejected`: true if the replica has recorded the rejection, and so will not
-  # execute any other attempt of the request.
+  # True if the client can rely on this reply although it has retried the request.
+  # If the outcome is `rejected`: the replica has recorded the rejection, and so will not execute
+  # any other attempt. If it is `redirected`: the attempt was not pinned to an epoch, so it is the
+  # one that any later leader could have executed (actors/client/attempt_history.hpp).
 }
 
 struct LeaderChanged {

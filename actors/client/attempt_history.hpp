@@ -13,7 +13,8 @@
 /// can report the rejection, because a rejects the retry too, and a new leader b would drop it.
 ///
 /// The first attempt is not pinned. If a has redirected it, and b then rejects the retry, the
-/// rejection holds once b has committed an entry: no entry of a can be committed later.
+/// rejection holds once b has committed an entry: no entry of a can be committed later. The
+/// redirect of a retry is not enough, because the first attempt may still be on its way.
 ///
 /// Poison requests: if two leaders crashed while they held the batch, the batch may be the cause.
 /// The client then does not send the batch to a third node.
@@ -39,7 +40,6 @@ class attempt_history {
       return {};
     }
     if (first_.epoch.is_none()) return {};
-    if (current.is_none() || leader == first_.receiver) first_.receiver = {};
     newest_epoch_ = std::max(newest_epoch_, current);
     return current.is_none() ? newest_epoch_ : current;
   }
@@ -60,8 +60,8 @@ class attempt_history {
     if (any_in_doubt()) ++redirected_;
   }
 
-  /// Records that the replica on `node` has redirected an attempt, perhaps a duplicate.
-  void record_redirect_by(node_id node) { first_.is_redirected |= node == first_.receiver; }
+  /// Records that the replica on `node` has redirected an attempt that was not pinned.
+  void record_first_redirect(node_id node) { first_.is_redirected |= node == first_.receiver; }
 
   /// Records a crash of the leader. The crash counts only if the leader may have held the batch.
   void record_leader_crash() {
@@ -96,7 +96,7 @@ class attempt_history {
   static constexpr unsigned backoff_steps_max = 3;
 
   struct first_attempt {
-    node_id receiver;  ///< None once that node may have received a retry too.
+    node_id receiver;
     understudy::epoch epoch;
     bool is_redirected = false;
   };

@@ -336,7 +336,7 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
     switch (reply.getOutcome()) {
       case message::Outcome::REDIRECTED:
         redirected = batch;
-        batch->attempts.record_redirect_by(from.node);
+        if (reply.getIsFinal()) batch->attempts.record_first_redirect(from.node);
         // An orderly shutdown of the leader is no evidence of a poison request.
         if (reply.getReason() == message::Reason::STOPPING) batch->attempts.forget_leader_crashes();
         break;

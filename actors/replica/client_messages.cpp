@@ -81,6 +81,7 @@ void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, co
           replies[i].setOutcome(message::Outcome::REDIRECTED);
           replies[i].setReason(message::Reason::NO_LEADER);
           replies[i].setLeader(info.leader.value);
+          replies[i].setIsFinal(client.epoch.is_none());
         }
       },
       requests.size() * 8 + 16);

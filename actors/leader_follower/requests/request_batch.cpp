@@ -199,7 +199,12 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (key != 0)
     if (auto cached = find_idempotent_reply(session, key, request)) return *cached;
   if (limits.stopping)
-    return {sequence, message::Outcome::REDIRECTED, message::Reason::STOPPING, {}, {}};
+    return {.sequence = sequence,
+            .outcome = message::Outcome::REDIRECTED,
+            .reason = message::Reason::STOPPING,
+            .text = {},
+            .body = {},
+            .is_final = !limits.is_pinned};
   if (refusal != nullptr) return reject(session, sequence, *refusal);
   if (auto cause = reject_for_marker(limits.marker_reason, request))
     return reject(session, sequence, std::move(*cause));

@@ -74,10 +74,10 @@ class ServiceClient : public testing::Test {
   }
 
   template <class Body, class Fill>
-  void deliver(Fill&& fill, const std::string& from = "a") {
+  void deliver(Fill&& fill, const std::string& from = "a", epoch sent_in = {}) {
     const auto replica = replica_key("things");
     caf::anon_send(client_actor_,
-                   make_frame<Body>({0, {node_id_of(from), replica}, actor_key_of("host"), {}},
+                   make_frame<Body>({0, {node_id_of(from), replica}, actor_key_of("host"), sent_in},
                                     std::forward<Fill>(fill)));
     test_node_.run();
   }
@@ -383,6 +383,38 @@ TEST_F(ServiceClient, RejectsWritesWhenNoReplicaIsReachable) {
   EXPECT_EQ(batches_sent(), 0u);
 }
 
+TEST_F(ServiceClient, AcceptsTheNextLeadersRejectionOnceTheFirstAttemptIsRedirected) {
+  open(70);
+  const auto announce = [this](const std::string& leader, epoch current) {
+    deliver<message::LeaderChanged>(
+        [&](auto notice) { notice.setLeader(node_id_of(leader).value); }, "a", current);
+  };
+  announce("b", {1});
+  const auto write = submit();
+  test_node_.advance(std::chrono::seconds{2});
+  ASSERT_GT(batches_sent(), 1u);
+  announce("c", {2});
+  const auto respond = [&](const std::string& from, epoch current, message::Outcome outcome,
+                           bool is_final) {
+    deliver<message::ReplyBatch>(
+        [&](message::ReplyBatch::Builder batch) {
+          batch.setSession(70);
+          batch.setIndex(5);
+          auto reply = batch.initReplies(1)[0];
+          reply.setSequence(write);
+          reply.setOutcome(outcome);
+          reply.setIsFinal(is_final);
+        },
+        from, current);
+  };
+  for (const bool is_first_attempt : {false, true}) {
+    respond("b", {1}, message::Outcome::REDIRECTED, is_first_attempt);
+    respond("c", {2}, message::Outcome::REJECTED, false);
+    EXPECT_EQ(completed_,
+              (is_first_attempt ? outcomes{{write, outcome_kind::rejected}} : outcomes{}));
+  }
+}
+
 TEST(AttemptHistory, AcceptsTheNextLeadersRejectionOnlyAfterARedirectAndACommit) {
   const auto a = node_id_of("a"), b = node_id_of("b");
   for (const bool has_retried_at_a : {false, true}) {
@@ -391,10 +423,10 @@ TEST(AttemptHistory, AcceptsTheNextLeadersRejectionOnlyAfterARedirectAndACommit)
     attempts.record_send({}, true);
     if (has_retried_at_a) (void)attempts.prepare_send(a, {1});
     EXPECT_EQ(attempts.prepare_send(b, {2}), epoch{2});
-    attempts.record_redirect_by(b);
+    attempts.record_first_redirect(b);
     EXPECT_FALSE(attempts.are_settled_by({2}, true)) << "the first attempt is still on its way";
-    attempts.record_redirect_by(a);
-    EXPECT_EQ(attempts.are_settled_by({2}, true), !has_retried_at_a);
+    attempts.record_first_redirect(a);
+    EXPECT_TRUE(attempts.are_settled_by({2}, true));
     EXPECT_FALSE(attempts.are_settled_by({2}, false));
     EXPECT_FALSE(attempts.are_settled_by({1}, true)) << "b may execute the retry";
   }

@@ -26,6 +26,20 @@ void group_clock::tick(time_point now) {
   ms_since_slew_ += elapsed;
 }
 
+void group_clock::set(std::int64_t ms) {
+  if (!std::exchange(synced_, true) && has_entry_) {
+    first_set_ms_ = ms;
+    first_jump_ms_ = std::max<std::int64_t>(ms - ms_, 0);
+  }
+  ms_ = ms;
+}
+
+std::int64_t group_clock::earliest_ms(std::int64_t now_ms, std::int64_t age_ms) const {
+  const auto drift_ms = age_ms / 50;  // The group clock may run faster than real time.
+  const auto then_ms = now_ms - age_ms - drift_ms;
+  return then_ms < first_set_ms_ ? then_ms - first_jump_ms_ : then_ms;
+}
+
 std::int64_t group_clock::take_slew_budget() {
   return std::exchange(ms_since_slew_, ms_since_slew_ % slew_divisor) / slew_divisor;
 }
@@ -35,16 +49,14 @@ void group_clock::sync_to_leader(std::int64_t ms, time_point now) {
   tick(now);
   // A delayed message must not set the clock back, but a fast local clock needs correction. Limit
   // any backward change to the slew budget.
-  ms_ = std::max(ms, ms_ - take_slew_budget());
-  synced_ = true;
+  set(std::max(ms, ms_ - take_slew_budget()));
   is_leader_ = false;
 }
 
 void group_clock::advance_to(std::int64_t ms, time_point now) {
   if (ms <= 0) return;
   tick(now);
-  ms_ = std::max(ms, ms_);
-  synced_ = true;
+  set(std::max(ms, ms_));
 }
 
 void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock,
@@ -53,11 +65,11 @@ void group_clock::become_leader(std::int64_t newest_ms, const clock& local_clock
   observe_entry(newest_ms);
   ms_since_slew_ = 0;
   is_leader_ = true;
-  if (std::exchange(synced_, true)) return;
+  if (synced_) return;
   auto readings = peer_clocks.readings(local_clock);
   // Wall clocks behind the group time are certainly wrong.
   std::erase_if(readings, [this](std::int64_t each) { return each < ms_; });
-  if (!readings.empty()) ms_ = median_of(std::move(readings)).low_ms;
+  set(readings.empty() ? ms_ : median_of(std::move(readings)).low_ms);
 }
 
 std::int64_t group_clock::now_ms(const clock& local_clock, const wall_clocks& peer_clocks) {

@@ -28,7 +28,10 @@ namespace understudy::raft {
 class group_clock {
  public:
   /// Raises the clock to at least `ms`, the creation time of a log entry of unknown age.
-  void observe_entry(std::int64_t ms) { ms_ = std::max(ms_, ms); }
+  void observe_entry(std::int64_t ms) {
+    ms_ = std::max(ms_, ms);
+    has_entry_ |= ms > 0;
+  }
   /// Moves this copy of the Raft group's replicated clock to the time `ms` that the leader sent. A
   /// backward move is limited to take_slew_budget(). Ignores a value that is not positive.
   void sync_to_leader(std::int64_t ms, time_point now);
@@ -46,9 +49,16 @@ class group_clock {
   /// Returns true if the clock has been set by another replica or by become_leader() since the
   /// store was opened.
   bool is_synced() const { return synced_; }
+  /// Returns the earliest time that the clock may have shown `age_ms` before the time `now_ms`.
+  ///
+  /// Suppose that the clock is 1 s behind the wall clocks, and all replicas restart. The clock then
+  /// jumps ahead, so that all earlier entries seem 1 s older than they are.
+  std::int64_t earliest_ms(std::int64_t now_ms, std::int64_t age_ms) const;
 
  private:
   void tick(time_point now);
+  /// Sets the clock, and remembers the jump if the clock is set for the first time.
+  void set(std::int64_t ms);
   /// Returns by how many milliseconds the clock may now be corrected. A leader corrects toward the
   /// nodes' wall clocks, and a follower toward the leader's time. The allowance grows with elapsed
   /// time, and each call uses it up.
@@ -59,6 +69,9 @@ class group_clock {
   std::optional<time_point> updated_at_;
   /// Elapsed milliseconds that take_slew_budget() has not yet turned into an allowed correction.
   std::int64_t ms_since_slew_ = 0;
+  std::int64_t first_set_ms_ = 0;   ///< The time that the first set() has set.
+  std::int64_t first_jump_ms_ = 0;  ///< How far that time was ahead of the log, or 0 without a log.
+  bool has_entry_ = false;
   bool synced_ = false;
   bool is_leader_ = false;
 };

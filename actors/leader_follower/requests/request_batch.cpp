@@ -223,9 +223,8 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
   const request_sequence sequence{request.getSequence()};
   if (stored == nullptr) {
     const std::int64_t age_ms = request.getRetryAgeMillis();
-    const auto drift_ms = age_ms / 50;  // The group clock may run faster than the client's clock.
     if (age_ms == 0 || !uncommitted_.committed_sessions().may_have_forgotten_key(
-                           request.getUser(), now_ms() - age_ms - drift_ms))
+                           request.getUser(), uncommitted_.clock().earliest_ms(now_ms(), age_ms)))
       return std::nullopt;
     return reject(session, sequence,
                   {message::Reason::PRECONDITION_FAILED,

@@ -136,6 +136,20 @@ TEST_F(GroupClock, IgnoresClockEarlierThanLog) {
   EXPECT_EQ(opened.now_ms(own, all), own.true_time_ms());
 }
 
+// The replicas may have been down for 100 ms, and the clock may have been 900 ms behind.
+TEST_F(GroupClock, DoesNotTakeItsJumpAfterARestartForElapsedTime) {
+  const auto newest_ms = own.true_time_ms() - 1000;
+  group_clock follower;
+  follower.observe_entry(newest_ms);
+  time.become_leader(newest_ms, own, all);
+  follower.sync_to_leader(now(), own.now());
+  pass(1s);
+  for (const auto* each : {&time, &follower}) {
+    EXPECT_LE(each->earliest_ms(now(), 1100), newest_ms);
+    EXPECT_EQ(each->earliest_ms(now(), 500), now() - 510) << "the jump was earlier";
+  }
+}
+
 TEST_F(GroupClock, DelayedMessageDoesNotMoveTimeBackwards) {
   const auto sent = own.true_time_ms();
   time.sync_to_leader(sent, own.now());

@@ -60,7 +60,7 @@ endfunction()
 function(understudy_test_run name)
   cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "COMMAND" ${ARGN})
   set(timeout 900)  # Only catches hangs. No test depends on the speed of the machine.
-  if(UNDERSTUDY_SANITIZE)
+  if(UNDERSTUDY_SANITIZE OR arg_SOAK)
     set(timeout 3600)
   endif()
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp

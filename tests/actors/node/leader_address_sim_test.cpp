@@ -140,6 +140,7 @@ TEST_P(LeaderAddressSweep, IsSafeUnderFaultsAndAtLeaderAfterHealing) {
       if (!now.empty() && now != std::exchange(last, now)) ++moves;
       return true;
     });
+    ASSERT_TRUE(cluster.settles()) << "the faults must find a holder";
     cluster.nodes().run_safety_phase();
     cluster.nodes().run_liveness_phase();
     if (!cluster.settles(20s))

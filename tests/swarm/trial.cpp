@@ -101,11 +101,13 @@ class trial {
 
   simulation& world() { return cluster_.world(); }
   /// Returns true if an undetectable disk rollback has forked the history, after which nothing is
-  /// promised. In the metadata group, a fork shows as two cluster views with the same version.
+  /// promised. In the metadata group, a fork shows as two cluster views with the same version. If
+  /// the image is from a time when its node was the only voter, that node leads a group of its own.
   bool is_void(std::string_view finding) const {
     return cluster_.damage.has_repeated_vote ||
            (cluster_.damage.may_have_forked() &&
-            finding.find("and another node disagree about version") != finding.npos);
+            (finding.find("and another node disagree about version") != finding.npos ||
+             finding.find("the voters of _metadata on") != finding.npos));
   }
   std::string timeline() {
     return world().timeline().text(SIZE_MAX) +

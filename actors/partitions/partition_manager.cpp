@@ -294,12 +294,14 @@ class partition_manager final : public supervisor {
     partition.stored.reset();
     partition.is_job_pending = true;
     const auto job = [storage = node().ports.disk, target, partition,
+                      journal_losses = make_loss_journal_job(node(), *environment_,
+                                                             *partition.definition, partition.id),
                       service = partition.definition->name()]() -> result<directory_state> {
       // A Raft replica refuses to start if its directory is older than the partition count.
       if (target.since > 1 && partition.pattern == replication_pattern::leader_follower)
         if (auto counted = ensure_partition_count(*storage, service, partition.id.count); !counted)
           return counted.error();
-      return update_replica_directory(storage, partition.directory, target);
+      return update_replica_directory(storage, partition.directory, target, journal_losses);
     };
     // Pass through the log lane first, where a killed replica may still be opening its files.
     run_job(

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::string_view since_prefix = "since-";
 constexpr const char* deletion_mark = "deleting";
+constexpr const char* log_name = "log";
 constexpr const char* loss_journal_name = "losses";
 
 status create_mark(disk& storage, const std::string& directory, const std::string& name) {
@@ -33,17 +34,40 @@ status remove_tree(disk& storage, const std::string& path) {
   return storage.remove(path);
 }
 
-status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory) {
+/// Durably removes all entries of `directory` but the log, the loss journal and the deletion mark.
+status remove_all_but_log(disk& storage, const std::string& directory) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  for (const auto& name : *names)
+    if (name != deletion_mark && name != loss_journal_name && name != log_name)
+      if (auto removed = remove_tree(storage, directory + "/" + name); !removed) return removed;
+  return storage.sync_directory(directory);
+}
+
+/// Renames the log before it removes any segment, so that `journal_losses` never reads a part of
+/// the log.
+status remove_log(disk& storage, const std::string& directory,
+                  const std::function<status()>& journal_losses) {
+  const auto names = storage.list(directory);
+  if (!names) return names.error();
+  if (std::ranges::count(*names, log_name) == 0) return done{};
+  if (journal_losses)
+    if (auto journaled = journal_losses(); !journaled) return journaled;
+  const auto log = directory + "/" + log_name;
+  if (auto renamed = storage.rename(log, log + ".deleted"); !renamed) return renamed;
+  if (auto synced = storage.sync_directory(directory); !synced) return synced;
+  return remove_all_but_log(storage, directory);
+}
+
+status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory,
+                            const std::function<status()>& journal_losses) {
   if (auto marked = create_mark(*storage, directory, deletion_mark); !marked) return marked;
   // Fence the background jobs that the stopped replica has left behind.
   for (const auto* name : {"/log", "/snapshots"})
     (void)acquire_directory(storage, directory + name);
-  const auto names = storage->list(directory);
-  if (!names) return names.error();
-  for (const auto& name : *names)
-    if (name != deletion_mark && name != loss_journal_name)
-      if (auto removed = remove_tree(*storage, directory + "/" + name); !removed) return removed;
-  if (auto synced = storage->sync_directory(directory); !synced) return synced;
+  // The log goes last. On a full disk, the other files thus make room for the loss journal.
+  if (auto removed = remove_all_but_log(*storage, directory); !removed) return removed;
+  if (auto removed = remove_log(*storage, directory, journal_losses); !removed) return removed;
   if (auto removed = storage->remove(directory + "/" + deletion_mark); !removed) return removed;
   return storage->sync_directory(directory);
 }
@@ -77,11 +101,13 @@ result<directory_state> inspect_replica_directory(disk& storage, const std::stri
 
 result<directory_state> update_replica_directory(const std::shared_ptr<disk>& storage,
                                                  const std::string& directory,
-                                                 const directory_target& target) {
+                                                 const directory_target& target,
+                                                 const std::function<status()>& journal_losses) {
   auto state = inspect_replica_directory(*storage, directory);
   if (!state) return state;
   if (needs_deletion(*state, target)) {
-    if (auto deleted = delete_replica_files(storage, directory); !deleted) return deleted.error();
+    if (auto deleted = delete_replica_files(storage, directory, journal_losses); !deleted)
+      return deleted.error();
     *state = {};
   }
   // Repeat the syncs even if the file exists, because an earlier attempt may have failed in a sync.

@@ -15,6 +15,7 @@
 #include "runtime/ports/disk.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -45,8 +46,10 @@ result<directory_state> inspect_replica_directory(disk& storage, const std::stri
 /// Deletes the files of `directory` and records the new version, as far as `target` demands.
 /// Returns the new, durable state. Requires that no replica uses the directory. Blocks, and is safe
 /// to repeat after a disk error.
-result<directory_state> update_replica_directory(const std::shared_ptr<disk>& storage,
-                                                 const std::string& directory,
-                                                 const directory_target& target);
+///
+/// `journal_losses`, if set, is called before the log is deleted. If it fails, the log stays.
+result<directory_state> update_replica_directory(
+    const std::shared_ptr<disk>& storage, const std::string& directory,
+    const directory_target& target, const std::function<status()>& journal_losses = {});
 
 }  // namespace understudy

@@ -1,5 +1,6 @@
 #include "actors/partitions/replica_factory.hpp"
 
+#include "actors/leader_follower/recovery/deletion_journal.hpp"
 #include "actors/leader_follower/role_supervisor.hpp"
 #include "actors/leader_leader/leader.hpp"
 #include "actors/leaderless/coordinator.hpp"
@@ -186,6 +187,16 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
       return spawn_multi_writer(system, node, multi_writer_group(), settings, since == 0);
   }
   return {};
+}
+
+std::function<status()> make_loss_journal_job(const node_context& node,
+                                              const replica_environment& environment,
+                                              const service& definition,
+                                              const partition_id& partition) {
+  const auto settings = settings_of(*environment.config, definition.name());
+  if (settings.replication != replication_pattern::leader_follower) return {};
+  return raft::make_deletion_journal_job(node, definition.name(), partition,
+                                         limits_of(*environment.config, settings));
 }
 
 }  // namespace understudy

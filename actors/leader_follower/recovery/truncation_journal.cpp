@@ -34,20 +34,24 @@ std::vector<std::string> keys_of(capnp::List<message::Change>::Reader changes,
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
                             const partition_id& partition, const node_context& node,
                             const std::string& reason) {
+  loss base;
+  base.service = service;
+  base.partition = partition;
+  base.origin_node = node.name_of({entry_reader{entry}.get().getLeader()});
+  base.node = node.name;
+  base.reason = reason;
+  base.lost_at_ms = node.ports.clock->wall_ms();
+  return losses_of(entry, std::move(base));
+}
+
+std::vector<loss> losses_of(const log_entry& entry, loss base) {
   entry_reader opened{entry};
   auto content = opened.get();
   const auto changes = content.getChanges();
   const auto outcomes = content.getOutcomes();
-  loss base;
   base.key = {entry.epoch, entry.index, rest_of_entry};
   base.kind = loss_kind::UNACKNOWLEDGED;
-  base.service = service;
-  base.partition = partition;
-  base.origin_node = node.name_of({content.getLeader()});
-  base.node = node.name;
-  base.reason = reason;
   base.executed_at_ms = content.getCreatedMillis();
-  base.lost_at_ms = node.ports.clock->wall_ms();
   std::vector<loss> losses;
   std::vector<bool> unclaimed(changes.size(), true);
   for (auto request : content.getAsyncRequests()) {
@@ -79,6 +83,15 @@ std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
   base.keys = keys_of(changes, unclaimed);
   if (!base.keys.empty()) losses.push_back(std::move(base));
   return losses;
+}
+
+void count_journaled_losses(metrics& registry, const std::string& service,
+                            const partition_id& partition, loss_kind kind, std::size_t count) {
+  registry
+      .make_counter("understudy_lost_writes_journaled_total",
+                    "Lost writes recorded in the loss journal",
+                    group_labels(service, partition, {{"kind", understudy::to_string(kind)}}))
+      .add(static_cast<double>(count));
 }
 
 namespace rules {
@@ -174,11 +187,8 @@ void report_losses(follower_actor* self, const std::vector<loss>& journaled) {
   if (node.metrics)
     for (const auto& [kind, count] : {std::pair{loss_kind::ACKNOWLEDGED, acknowledged},
                                       std::pair{loss_kind::UNACKNOWLEDGED, unacknowledged}})
-      node.metrics
-          ->make_counter("understudy_lost_writes_journaled_total",
-                         "Lost writes recorded in the loss journal",
-                         group.labels({{"kind", understudy::to_string(kind)}}))
-          .add(static_cast<double>(count));
+      count_journaled_losses(*node.metrics, group.service.name(), group.partition, kind,
+                             static_cast<std::size_t>(count));
   if (acknowledged > 0)
     node.ports.log->write(severity::event,
                           node.name + " discards " + std::to_string(acknowledged) +

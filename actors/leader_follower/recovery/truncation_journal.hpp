@@ -31,6 +31,12 @@ namespace understudy::raft {
 std::vector<loss> losses_of(const log_entry& entry, const std::string& service,
                             const partition_id& partition, const node_context& node,
                             const std::string& reason);
+/// Like the function above, but copies the fields that do not come from `entry` from `base`.
+std::vector<loss> losses_of(const log_entry& entry, loss base);
+
+/// Adds `count` to the metric of the losses that a replica has journaled. Thread-safe.
+void count_journaled_losses(metrics& registry, const std::string& service,
+                            const partition_id& partition, loss_kind kind, std::size_t count);
 
 namespace rules {
 

@@ -242,6 +242,22 @@ TEST(PartitionManager, APowerLossInADeletionLeavesAllFilesOrFinishesTheDeletion)
   }
 }
 
+TEST(PartitionManager, ADeletionKeepsTheWholeLogUntilItsLossesAreJournaled) {
+  const directory_target removed{.since = 0, .assignment_version = 9, .may_delete = true};
+  counter_cluster run;
+  auto& node = run.cluster.node(run.follower());
+  run.add(run.follower());
+  node.kill();
+  const auto storage = sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk()));
+  const auto segments = *storage->list("counter/log");
+  const auto disk_full = [] { return status{failure{errc::disk_full, "no room"}}; };
+  EXPECT_FALSE(update_replica_directory(storage, "counter", removed, disk_full));
+  EXPECT_THAT(run.files_of(node.name()), testing::UnorderedElementsAre("deleting", "log"));
+  EXPECT_EQ(*storage->list("counter/log"), segments);
+  EXPECT_TRUE(update_replica_directory(storage, "counter", removed, [] { return status{done{}}; }));
+  EXPECT_EQ(run.files_of(node.name()), names{});
+}
+
 // -- Proxies
 
 TEST(Proxy, ServesWritesAndAllReadPolicies) {

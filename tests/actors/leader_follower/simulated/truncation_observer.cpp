@@ -20,6 +20,12 @@ struct journal_entry {
   std::set<std::uint32_t> positions;
   std::set<std::string> keys;
   loss_state state = loss_state::LOST;  ///< State from the last update.
+  bool is_from_deletion = false;        ///< See deletion_journal.hpp.
+
+  /// Returns true if the entry may be in the journal although it was never truncated.
+  bool may_be_committed() const {
+    return state == loss_state::SURVIVED || (is_from_deletion && state == loss_state::UNCERTAIN);
+  }
 };
 
 }  // namespace
@@ -90,6 +96,7 @@ std::optional<std::string> truncation_observer::check(const std::string& name, d
          if (what.kind == loss_kind::ACKNOWLEDGED && what.key.position == rest_of_entry)
            twice = name_of(id) + ", which is said to be acknowledged,";
          record.keys.insert(what.keys.begin(), what.keys.end());
+         record.is_from_deletion |= what.reason.starts_with("the replica moved away");
        },
        [&](const loss_update& update) {
          journal[{update.key.epoch, update.key.index}].state = update.state;
@@ -114,7 +121,7 @@ std::optional<std::string> truncation_observer::check(const std::string& name, d
   }
   for (const auto& [id, record] : journal)
     if (!seen.truncated.contains(id) && !seen.not_on_disk.contains(id) &&
-        record.state != loss_state::SURVIVED)
+        !record.may_be_committed())
       return by + name_of(id) + " is journaled as " + to_string(record.state) +
              " but was never truncated";
   return std::nullopt;

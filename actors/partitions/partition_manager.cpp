@@ -23,6 +23,9 @@ namespace understudy {
 namespace {
 
 constexpr duration directory_retry_delay = std::chrono::seconds{1};
+/// After so many failures, a deletion no longer waits for the loss journal. A log with a bad
+/// sector, or one that fills the disk, would otherwise stay forever.
+constexpr unsigned loss_journal_attempts_max = 30;
 constexpr duration hold_poll_interval = std::chrono::seconds{1};
 
 /// Describes the actor that represents a partition on this node.
@@ -48,6 +51,7 @@ struct managed_partition {
   /// Unset while a job works on the directory, and after a disk error.
   std::optional<directory_state> stored = {};
   bool is_job_pending = false;
+  unsigned failed_jobs = 0;                     ///< The number of jobs that have failed in a row.
   std::optional<partition_actor> started = {};  ///< The actor that was started last.
   std::weak_ptr<const void> holder = {};        ///< See hold_replica.
 
@@ -293,9 +297,10 @@ class partition_manager final : public supervisor {
     const bool deletes = partition.stored && needs_deletion(*partition.stored, target);
     partition.stored.reset();
     partition.is_job_pending = true;
-    const auto job = [storage = node().ports.disk, target, partition,
-                      journal_losses = make_loss_journal_job(node(), *environment_,
-                                                             *partition.definition, partition.id),
+    const auto journal_losses =
+        make_loss_journal_job(node(), *environment_, *partition.definition, partition.id,
+                              partition.failed_jobs >= loss_journal_attempts_max);
+    const auto job = [storage = node().ports.disk, target, partition, journal_losses,
                       service = partition.definition->name()]() -> result<directory_state> {
       // A Raft replica refuses to start if its directory is older than the partition count.
       if (target.since > 1 && partition.pattern == replication_pattern::leader_follower)
@@ -323,6 +328,7 @@ class partition_manager final : public supervisor {
       node().ports.log->write(severity::info, "replica_deleted",
                               {{"directory", partition.directory}});
     if (state) partition.stored = *state;
+    partition.failed_jobs = state ? 0 : partition.failed_jobs + 1;
     after(state ? duration{0} : directory_retry_delay, [this, index] {
       partitions_[index].is_job_pending = false;
       (void)reconcile(index);

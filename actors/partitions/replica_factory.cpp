@@ -192,11 +192,11 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
 std::function<status()> make_loss_journal_job(const node_context& node,
                                               const replica_environment& environment,
                                               const service& definition,
-                                              const partition_id& partition) {
+                                              const partition_id& partition, bool is_last_attempt) {
   const auto settings = settings_of(*environment.config, definition.name());
   if (settings.replication != replication_pattern::leader_follower) return {};
   return raft::make_deletion_journal_job(node, definition.name(), partition,
-                                         limits_of(*environment.config, settings));
+                                         limits_of(*environment.config, settings), is_last_attempt);
 }
 
 }  // namespace understudy

@@ -91,13 +91,14 @@ void add_losses_command(command_parser& parser, cli_options& cli) {
       "--copies", losses.include_copies,
       "Also replay writes that another node executed (use if that node's journal is lost)");
   command
-      ->add_option("--entry", losses.entries,
-                   "Replay only this entry, given as EPOCH/ENTRY from the listing")
+      ->add_option(
+          "--entry", losses.entries,
+          "Replay only this entry, given as [SERVICE[/PARTITION]:]EPOCH/ENTRY from the listing")
       ->needs(replay);
   add_replay_flag("--uncertain", losses.include_uncertain,
                   "Also replay requests that may already have been executed again");
   add_replay_flag("--overwrite", losses.overwrite,
-                  "Also replay requests whose records were modified after the loss");
+                  "Also replay requests whose records may have been modified after the loss");
   command->footer(
       "A replayed request is executed on the current records. With --overwrite a SET or "
       "DEL\n"

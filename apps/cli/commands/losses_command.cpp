@@ -95,8 +95,9 @@ void print_table(const loss_list& list) {
       acknowledged, unacknowledged, list.dropped);
   if (uncertain > 0)
     print_line(
-        "{} acknowledged and uncertain: lost, or executed again meanwhile; --replay submits them "
-        "with --uncertain only",
+        "{} acknowledged and uncertain: they may be lost, or may have taken effect; --replay skips "
+        "them "
+        "without --uncertain",
         uncertain);
   for (const auto& each : list.write_conflicts) print_conflicts(each);
   if (list.unreadable_bytes > 0)

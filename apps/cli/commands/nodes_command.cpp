@@ -182,10 +182,7 @@ class departure_watcher {
                               " is active again, because somebody ran nodes undrain; repeat the "
                               "command if that was a mistake");
       if (each.getMembership() == "drained" && !is_removal_) {
-        print_line(
-            "{0} is drained and can be stopped; next, run nodes remove {0}, or nodes undrain {0} "
-            "to use the node again",
-            name_);
+        print_drained(each.getState() == "up");
         return exit_ok;
       }
       if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
@@ -200,13 +197,33 @@ class departure_watcher {
     return exit_ok;
   }
 
+  /// A node journals the writes that it alone may have when it deletes its replicas. An unreachable
+  /// node has not done that yet.
+  void print_drained(bool is_up) const {
+    if (!is_up && std::ranges::any_of(config_.services, has_async_leader))
+      return print_line(
+          "{0} is drained, but unreachable, and may have acknowledged writes that no other node "
+          "has; next, start or reconnect {0}, check its data directory with losses, and then run "
+          "nodes remove {0}",
+          name_);
+    print_line(
+        "{0} is drained and can be stopped; next, run nodes remove {0}, or nodes undrain {0} "
+        "to use the node again",
+        name_);
+  }
+
+  static bool has_async_leader(const service_config& service) {
+    return service.replication == replication_pattern::leader_follower &&
+           service.acknowledge == acknowledgement::async;
+  }
+
   /// Warns once if a service lets an unreachable node acknowledge writes by itself.
   void warn_of_unreplicated_writes() {
-    const auto has_several_writers = [](const service_config& each) {
-      return each.replication == replication_pattern::leader_leader ||
+    const auto acknowledges_alone = [](const service_config& each) {
+      return has_async_leader(each) || each.replication == replication_pattern::leader_leader ||
              each.replication == replication_pattern::leaderless;
     };
-    if (std::ranges::none_of(config_.services, has_several_writers)) return;
+    if (std::ranges::none_of(config_.services, acknowledges_alone)) return;
     if (std::exchange(has_warned_, true)) return;
     print_line(
         "warning: {0} is unreachable, so writes that only {0} has stored (acknowledge = \"async\") "

@@ -7,6 +7,7 @@
 #include "runtime/posix/live_disk.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -47,9 +48,30 @@ std::string name_of(const listed_loss& entry) {
   return to_string(entry.record.key.epoch) + "/" + to_string(entry.record.key.index);
 }
 
+/// Returns the entry's name with its group, such as "kv/5:2/17".
+std::string full_name_of(const listed_loss& entry) {
+  return group_name(entry.record.service, entry.record.partition) + ":" + name_of(entry);
+}
+
+bool has_name(const listed_loss& entry, const std::string& name) {
+  return name == name_of(entry) || name == full_name_of(entry);
+}
+
 bool is_selected(const listed_loss& entry, const losses_options& options) {
   return options.entries.empty() ||
-         std::ranges::find(options.entries, name_of(entry)) != options.entries.end();
+         std::ranges::any_of(options.entries,
+                             [&](const std::string& name) { return has_name(entry, name); });
+}
+
+/// Returns why `name` does not select exactly one log entry, or an empty string. Each partition
+/// numbers its entries by itself, so EPOCH/ENTRY can occur in several partitions.
+std::string check_entry_name(const loss_list& list, const std::string& name) {
+  std::set<std::string> matches;
+  for (const auto& entry : list.losses)
+    if (has_name(entry, name)) matches.insert(full_name_of(entry));
+  if (matches.empty()) return "there is no loss " + name;
+  if (matches.size() == 1) return {};
+  return fmt::format("the entry {} is ambiguous: use one of {}", name, fmt::join(matches, ", "));
 }
 
 bool should_replay(const listed_loss& entry, const losses_options& options) {
@@ -106,12 +128,11 @@ struct replay_state {
   const cluster_config& config;
   const losses_options& options;
   expected_etags expected{};
-  std::set<std::string> listed_names{};  ///< The EPOCH/ENTRY names of all journal entries.
   std::size_t replayed = 0;
   std::size_t failed = 0;
   /// Requests skipped because they may already have been executed again.
   std::size_t uncertain = 0;
-  /// Requests skipped because their records were modified after the loss.
+  /// Requests skipped because their records may have been modified after the loss.
   std::size_t changed = 0;
 };
 
@@ -206,7 +227,6 @@ status replay_directory(const std::string& data, replay_state& progress) {
   loss_list list;  // Read the journals again, now under the locks.
   if (auto added = load_losses(list, progress.application, data); !added) return added;
   for (const auto& entry : list.losses) {
-    progress.listed_names.insert(name_of(entry));
     if (is_uncertain(entry, progress.options)) {
       ++progress.uncertain;
       print_result(entry, "skipped", "uncertain: keys " + format_keys(entry));
@@ -221,22 +241,26 @@ status replay_directory(const std::string& data, replay_state& progress) {
 
 int replay_losses(const app& application, const cluster_config& config,
                   const losses_options& options) {
-  replay_state progress{application, config, options};
-  for (const auto& data : options.data_directories) {
-    auto result = replay_directory(data, progress);
-    if (!result)
-      return report_failure(result.error().text,
-                            result.error().code == errc::not_found ? exit_usage : exit_failed);
-  }
-  print_line("{} replayed, {} failed", progress.replayed, progress.failed);
+  const auto fail = [](const failure& error) {
+    return report_failure(error.text, error.code == errc::not_found ? exit_usage : exit_failed);
+  };
+  loss_list list;
+  for (const auto& data : options.data_directories)
+    if (auto added = load_losses(list, application, data); !added) return fail(added.error());
   for (const auto& each : options.entries)
-    if (!progress.listed_names.contains(each)) return usage_error("there is no loss " + each);
+    if (const auto problem = check_entry_name(list, each); !problem.empty())
+      return usage_error(problem);
+  replay_state progress{application, config, options};
+  for (const auto& data : options.data_directories)
+    if (auto result = replay_directory(data, progress); !result) return fail(result.error());
+  print_line("{} replayed, {} failed", progress.replayed, progress.failed);
   if (progress.uncertain > 0)
-    print_line("{} skipped: they may have been executed again meanwhile; --uncertain replays them",
+    print_line("{} skipped: they may have taken effect after all; --uncertain includes them",
                progress.uncertain);
   if (progress.changed > 0)
-    print_line("{} skipped: their records were modified after the loss; --overwrite replays them",
-               progress.changed);
+    print_line(
+        "{} skipped: their records may have been modified after the loss; --overwrite replays them",
+        progress.changed);
   return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
 }
 

@@ -2,6 +2,7 @@
 // acknowledged but never replicated must be listed, exported and replayed from the loss journal.
 #include <understudy/record.hpp>
 
+#include "actors/replica/partition_files.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/loss_journal/loss_files.hpp"
 #include "runtime/net/free_ports.hpp"
@@ -218,6 +219,50 @@ void Losses::expect_copies_and_uncertain_need_flags(const std::string& node) {
   EXPECT_THAT(replay({"--uncertain"}), HasSubstr("2 replayed, 0 failed"));
   EXPECT_EQ(value(node), before + 111'000);
   EXPECT_THAT(replay({"--copies", "--uncertain"}), HasSubstr("0 replayed, 0 failed"));
+}
+
+TEST_F(Losses, RejectAnEntryNameThatOccursInSeveralPartitions) {
+  const auto disk = understudy::live_disk::open_directory(data("a"));
+  ASSERT_TRUE(disk) << disk.error().text;
+  ASSERT_TRUE(understudy::ensure_partition_count(**disk, "counter", 2));
+  for (const std::uint32_t partition : {0u, 1u}) {
+    auto lost = lost_add(1, 1, "a");
+    lost.partition = {partition, 2};
+    understudy::loss_writer journal{*disk,
+                                    "counter/partitions/" + std::to_string(partition) + "/losses",
+                                    understudy::loss_file_kind::losses, 1u << 20};
+    ASSERT_TRUE(journal.append(std::vector{understudy::encode(lost)}));
+  }
+  const auto replay = [&](const std::string& name) {
+    return losses({data("a"), "--replay", "--entry", name, "--config", file_}).output;
+  };
+  EXPECT_THAT(replay("9/1"), HasSubstr("ambiguous: use one of counter/0:9/1, counter/1:9/1"));
+  EXPECT_THAT(replay("counter/1:9/1"), HasSubstr("\n1 skipped: "));
+}
+
+// The leader acknowledges a write that no follower receives, and is drained while it is down.
+TEST_F(Losses, IncludeTheWritesOfADrainedLeader) {
+  for (const std::string node : {"a", "b", "c"}) start(node);
+  const auto old = leader();
+  ASSERT_TRUE(eventually([&] { return run("nodes", {"undrain", old}).code == 0; }));
+  ASSERT_EQ(add(1, old).code, 0);
+  std::erase_if(nodes_, [&](const auto& each) { return each.first != old; });
+  ASSERT_EQ(add(10, old, "y").code, 0);
+  kill(old);
+  for (const std::string node : {"a", "b", "c"})
+    if (node != old) start(node);
+  test::run_result drained;
+  ASSERT_TRUE(eventually([&] {
+    return (drained = run("nodes", {"drain", old})).code == 0;
+  })) << drained.output;
+  EXPECT_THAT(drained.output, HasSubstr(old + " is drained, but unreachable"));
+  start(old);
+  ASSERT_TRUE(eventually(
+      [&] { return losses({data(old)}).output.find("keys counter[y]") != std::string::npos; }));
+  EXPECT_THAT(losses({data(old)}).output, HasSubstr(" acknowledged and uncertain: "));
+  EXPECT_EQ(losses({data(old), "--replay", "--uncertain", "--overwrite", "--config", file_}).code,
+            0);
+  EXPECT_EQ(value(old, "y"), 10);
 }
 
 // Three nodes use async acknowledgement, and both followers are killed. The leader acknowledges

@@ -101,7 +101,7 @@ TEST(MovedLosses, ExcludeTheWritesOfALeaderThatHandsOver) {
 }
 
 // The client's retry may be executed after the replica has stopped following the log.
-TEST(MovedLosses, BecomeUncertainIfTheyAreRecent) {
+TEST(MovedLosses, BecomeUncertainWithTheDeletion) {
   draining_run run{{.seed = test_seed()}};
   run.isolate();
   run.heal();
@@ -112,18 +112,16 @@ TEST(MovedLosses, BecomeUncertainIfTheyAreRecent) {
   run.finish();
 }
 
-TEST(MovedLosses, StayLostIfTheyAreOld) {
+TEST(MovedLosses, DelayTheDeletionOfAnUnreadableLogOnlyForAWhile) {
   draining_run run{{.seed = test_seed()}};
   run.isolate();
-  run.heal();
-  const auto lost = run.count(loss_state::LOST);
-  ASSERT_GT(lost, 0);
-  run.cluster.work().interval = 1s;
-  run.cluster.sim().run_for(70s);
-  run.cluster.work().interval = 20ms;
   run.drain();
-  EXPECT_EQ(run.count(loss_state::LOST), lost);
-  run.finish();
+  run.node().disk().fail_reads();
+  run.heal();
+  const auto files = [&] { return *run.cluster.disk_of(run.former)->list("lists"); };
+  EXPECT_THAT(files(), testing::Contains("log"));
+  run.cluster.sim().run_for(40s);
+  EXPECT_THAT(files(), testing::Not(testing::Contains("log")));
 }
 
 }  // namespace

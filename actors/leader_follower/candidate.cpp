@@ -95,28 +95,52 @@ void campaign(candidate_actor* self) {
   if (s.by_transfer && !s.own_vote_durable) request_votes(self, false);
 }
 
-/// Returns the replicas that the group has gained since a rolled-back log was written, if that log
-/// names this node as the only voter.
+/// Returns the nodes that have yet to confirm this node's cluster view, by a heartbeat that names
+/// no newer view. The result is empty once a majority of the metadata group has confirmed the view.
+std::vector<std::string> nodes_to_confirm_view(const node_context& node) {
+  const auto view = node.view();
+  const auto silent = node.views->nodes_behind(1, node.id);
+  const auto not_ahead = node.views->nodes_behind(view->version + 1, node.id);
+  const auto voters = view->replicas_of(metadata_group_name, 0);
+  std::vector<std::string> names;
+  std::size_t confirming_voters = 0;
+  for (const auto& each : view->nodes) {
+    if (each.id == node.id) continue;
+    if (std::ranges::count(silent, each.name) > 0 || std::ranges::count(not_ahead, each.name) == 0)
+      names.push_back(each.name);
+    else if (std::ranges::count(voters, each.id) > 0)
+      ++confirming_voters;
+  }
+  if (confirming_voters >= rules::majority(voters.size())) names.clear();
+  return names;
+}
+
+/// Returns why this node must not campaign although its rolled-back log names it as the only voter,
+/// or an empty string.
 ///
-/// Suppose that the files of a are backed up, the group grows to a, b and c, and the files are
-/// restored. No other voter could refuse a, so a would start a second history next to b and c.
-std::vector<std::string> forgotten_replicas(candidate_actor* self) {
+/// Suppose that the files of a are backed up, the group grows to a, b and c, or moves to b, and the
+/// files are restored. No other voter could refuse a, so a would start a second history. The
+/// assignment shows the change, but a's view may be as old as its log.
+std::string describe_wait_of_only_voter(candidate_actor* self) {
   const auto assigned = self->group().current_assignment();
   if (!self->store().recovery.rolled_back || self->configuration().voter_count() > 1 || !assigned ||
       assigned->surviving_disk != 0)
     return {};
+  const auto& node = self->node();
+  const auto files = "the files of " + node.name;
   std::vector<std::string> names;
   for (const auto each : assigned->replicas)
-    if (each != self->node().id && !rules::is_joining(*assigned, each))
-      names.push_back(self->node().name_of(each));
-  return names;
+    if (each != node.id && !rules::is_joining(*assigned, each)) names.push_back(node.name_of(each));
+  if (!names.empty())
+    return waiting_for_nodes_text(names, files + " are older than the group's other replicas");
+  names = nodes_to_confirm_view(node);
+  if (names.empty()) return {};
+  return waiting_for_nodes_text(names, files + " are a copy, and the replica may have moved since");
 }
 
 void start_pre_vote(candidate_actor* self) {
-  if (const auto forgotten = forgotten_replicas(self); !forgotten.empty()) {
-    self->announce_leader(
-        {}, waiting_for_nodes_text(forgotten, "the files of " + self->node().name +
-                                                  " are older than the group's other replicas"));
+  if (const auto reason = describe_wait_of_only_voter(self); !reason.empty()) {
+    self->announce_leader({}, reason);
     return schedule_retry(self);
   }
   auto& s = self->state;

@@ -88,6 +88,8 @@ class recoverable_cluster {
     return simulated_console{world, config_}.recover(lost);
   }
 
+  std::string status() { return simulated_console{world, config_}.status(); }
+
   /// Restarts `node` with a program that has the counter service, or only another service.
   void upgrade(const std::string& node, bool has_counter) {
     auto config = config_;
@@ -247,6 +249,64 @@ TEST(CopiedFiles, OfTheOnlyReplicaElectNoLeaderOnceTheGroupHasGrown) {
   run.world.network().heal();
   run.world.run_for(5s);
   EXPECT_EQ(increment_numbered(run.client("a"), 3), numbered_counters);
+}
+
+/// Returns options under which each partition, and the metadata group, has one voter.
+cluster_options two_nodes_with_one_replica() {
+  auto options = three_replicas_of(replication_pattern::leader_follower, 2);
+  options.replicas = 1;
+  return options;
+}
+
+/// Restarts node a with the files `copy`, while it cannot reach any other node.
+void restore_in_isolation(recoverable_cluster& run, const sim::disk_backup& copy) {
+  auto& a = run.world.node("a");
+  a.crash();
+  a.disk().restore(copy, true);
+  run.world.network().isolate({"a"});
+  a.start();
+  run.world.run_for(5s);
+}
+
+// The copied view is as old as the logs, so only another node can tell that the replicas have
+// moved.
+TEST(CopiedFiles, OfTheOnlyReplicaElectNoLeaderBeforeOtherNodesConfirmTheView) {
+  recoverable_cluster run{two_nodes_with_one_replica()};
+  const auto copy = run.world.node("a").disk().back_up();
+  run.operations.set_membership("a", node_membership::draining);
+  ASSERT_EQ(run.settle(), "");
+  ASSERT_EQ(increment_numbered(run.client("b"), 2), numbered_counters);
+  restore_in_isolation(run, copy);
+  for (const auto* replica : run.world.node("a").replicas())
+    EXPECT_NE(replica->view().role, "leader") << replica->view().service;
+  run.world.network().heal();
+  run.world.run_for(5s);
+  EXPECT_EQ(increment_numbered(run.client("a"), 3), numbered_counters);
+}
+
+TEST(CopiedFiles, OfTheOnlyReplicaServeOnceOtherNodesConfirmTheView) {
+  recoverable_cluster run{two_nodes_with_one_replica()};
+  restore_in_isolation(run, run.world.node("a").disk().back_up());
+  run.world.network().heal();
+  run.world.run_for(5s);
+  EXPECT_EQ(increment_numbered(run.client("a"), 2), numbered_counters);
+}
+
+TEST(CopiedFiles, OfTheOnlyReplicaServeOnceTheOtherNodesAreGivenUp) {
+  recoverable_cluster run{two_nodes_with_one_replica()};
+  run.world.node("b").kill();
+  restore_in_isolation(run, run.world.node("a").disk().back_up());
+  const auto status = run.status();
+  EXPECT_THAT(status, HasSubstr("recover --lost b"));
+  EXPECT_THAT(run.recover({"b"}), HasSubstr("counter/0 continues with the log of a"));
+  ASSERT_EQ(run.settle(), "");
+  int kept = 0;
+  for (int i = 0; i < numbered_counters; ++i) {
+    const auto value = add_to_numbered(run.client("a"), i, 1);
+    EXPECT_GT(value, 0);
+    kept += value == 2;
+  }
+  EXPECT_GT(kept, 0);
 }
 
 // -- Backup and restore

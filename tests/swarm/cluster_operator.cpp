@@ -22,6 +22,19 @@ std::string secret_of(const std::string& user) {
   return user + std::string(40, '.');
 }
 
+/// A node that has never stored a view knows only the versions that it has run itself, and needs
+/// the override for a rollback (docs/operate/upgrades.md).
+void accept_rollbacks_of_empty_nodes(deployment& cluster) {
+  constexpr std::string_view option = "--accept-schema-change ";
+  for (auto& [name, host] : cluster.machines) {
+    auto& node = cluster.world().node(name);
+    const auto at = node.exit_message().find(option);
+    if (at != std::string::npos &&
+        !load_view(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk()))))
+      host.accepted_schema_change = node.exit_message().substr(at + option.size());
+  }
+}
+
 /// Returns true if a node cannot leave, because `recover` has left too few others for its replicas.
 bool lacks_successor(const cluster_view& view) {
   const auto active = std::ranges::count(view.nodes, node_membership::active, &peer::membership);
@@ -433,6 +446,7 @@ void cluster_operator::follow_advice() {
 
 std::string cluster_operator::finish() {
   remove_misconfigured_nodes();
+  accept_rollbacks_of_empty_nodes(cluster_);
   const bool is_second =
       cluster_.machines.at(cluster_.members().front()).file.shared.contains("service.counter");
   for (auto& [name, host] : cluster_.machines) {

@@ -142,6 +142,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   if (std::ranges::count(versions_, started->shared_settings, &cluster_config::shared_settings) ==
       0)
     versions_.push_back(*started);
+  started->accepted_schema_change = machines.at(node->name).accepted_schema_change;
   apply_config(*std::const_pointer_cast<node_context>(node), *started);
   if (is_foreign) {
     for (auto& each : started->services) each.addresses.reset();

@@ -23,6 +23,7 @@ struct machine {
   bool is_witness = false;
   bool is_lost = false;  ///< True if the machine never starts again.
   bool has_changed_file = false;
+  std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
 };
 
 /// The events so far after which the documentation promises less.

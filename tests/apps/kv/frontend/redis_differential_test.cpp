@@ -10,6 +10,7 @@
 
 #include <array>
 #include <random>
+#include <set>
 
 namespace kv::test {
 namespace {
@@ -38,7 +39,15 @@ class RedisDifferential : public testing::Test {
     if (reply.ends_with(echoed)) reply.resize(reply.size() - echoed.size());
     return reply;
   }
+  /// kv follows Redis 7.0. Returns true if the installed, later version has changed the reply.
+  bool has_changed_in_redis(const std::vector<std::string>& command) {
+    const std::set<std::vector<std::string>> changed{
+        {"SCAN", ""}, {"SCAN", " 0"}, {"COMMAND", "GETKEYS", "get"}};
+    return changed.contains(command) &&
+           send_to_redis("INFO server\r\n").find("redis_version:7.0.") == std::string::npos;
+  }
   void compare(const std::vector<std::string>& command) {
+    if (has_changed_in_redis(command)) return;
     const auto bytes = in_process_kv::as_resp(command);
     EXPECT_EQ(server.send(bytes), send_to_redis(bytes)) << testing::PrintToString(command);
   }

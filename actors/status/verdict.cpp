@@ -232,18 +232,40 @@ void add_dial_errors(const cluster_health& health, std::vector<finding>& found) 
                      "check that " + failed.first + " runs at this address"});
 }
 
+/// Returns true if a replica in `summary`, a report of the node at `position`, gives `reason`. A
+/// Raft follower may lag behind the end of a freeze or restore, so its leader's report takes
+/// precedence.
+bool reports_marker(const cluster_health& health, std::size_t position,
+                    message::ServiceStatus::Reader summary, const char* reason) {
+  const auto service = std::ranges::find_if(health.services, [&](const service_health& each) {
+    return summary.getName() == each.layout->name;
+  });
+  if (service == health.services.end() ||
+      service->layout->type != service_layout::kind::leader_follower)
+    return summary.getReason() == reason;
+  const auto counts = [&](message::ServiceStatus::Reader replica) {
+    if (replica.getReason() != reason || replica.getPartition() >= service->partitions.size())
+      return false;
+    const auto leader = service->partitions[replica.getPartition()].leader;
+    return !leader || *leader == position || !health.nodes[*leader].status;
+  };
+  for (const auto each : summary.getPerPartition())
+    if (counts(each)) return true;
+  return !summary.hasPerPartition() && counts(summary);
+}
+
 void add_restore_or_freeze(const cluster_health& health, std::vector<finding>& found) {
-  for (const auto& node : health.nodes) {
-    if (!node.status) continue;
-    for (auto service : node.status->getServices()) {
-      if (service.getReason() == frozen_cluster_reason)
+  for (std::size_t i = 0; i < health.nodes.size(); ++i) {
+    if (!health.nodes[i].status) continue;
+    for (auto service : health.nodes[i].status->getServices()) {
+      if (reports_marker(health, i, service, frozen_cluster_reason))
         return found.push_back(
             {health_level::unavailable,
              fmt::format("{} rejects requests, because a backup has frozen it",
                          service.getName().cStr()),
              "if the backup was interrupted, repeat it; otherwise use the new cluster, or stop "
              "that cluster and run the command backup --unfreeze"});
-      if (service.getReason() == unfinished_restore_reason)
+      if (reports_marker(health, i, service, unfinished_restore_reason))
         return found.push_back(
             {health_level::unavailable,
              fmt::format("{} rejects all requests, because a restore has not finished",

@@ -3,6 +3,7 @@
 #include "actors/status/readiness.hpp"
 #include "actors/status/verdict.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <capnp/message.h>
 #include <gmock/gmock.h>
@@ -165,6 +166,16 @@ TEST_F(Verdict, IgnoresALeaderThatIsUnreachable) {
   report("b", "bc", raft("follower", "a"));
   report("c", "bc", raft("follower", "a"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader | wait"));
+}
+
+TEST_F(Verdict, IgnoresTheEndedFreezeOrRestoreOfALaggingFollower) {
+  for (const auto* marker : {frozen_cluster_reason, unfinished_restore_reason}) {
+    report_healthy_raft();
+    report("c", "abc", raft("follower", "a")).getServices()[0].setReason(marker);
+    EXPECT_THAT(verdict(), testing::Not(StartsWith("unavailable")));
+    report("a", "abc", raft("leader", "a")).getServices()[0].setReason(marker);
+    EXPECT_THAT(verdict(), StartsWith("unavailable: kv rejects"));
+  }
 }
 
 TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {

@@ -267,8 +267,10 @@ std::string find_false_signal(deployment& cluster) {
     // A retiring replica on a hung disk cannot catch up, although the other replicas serve.
     if (cluster.damage.faults.contains(fault_kind::hang_disk) && is_retiring(cluster, name, reason))
       continue;
-    // A replica has caught up only once it has synced the entries.
-    if (cluster.world().node(name).disk().hanging() && reason.find("is catching up") != reason.npos)
+    // A replica has caught up only once it has synced the entries, and ends only once its node has
+    // stored the view.
+    if (cluster.world().node(name).disk().hanging() &&
+        (reason.find("is catching up") != reason.npos || reason.ends_with("is retiring")))
       continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())

@@ -127,7 +127,10 @@ void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) 
   if (new_vote.epoch > epoch())
     store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
   log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
-    if (leader_.is_none()) store_->vote_sync_latency = now() - started_at;
+    // Without the limit, a disk that hung for an hour would delay the next campaign for hours.
+    if (leader_.is_none())
+      store_->vote_sync_latency =
+          std::min<duration>(now() - started_at, node().timing.request_timeout);
     on_done();
   });
 }

@@ -165,6 +165,29 @@ TEST(Candidate, DoesNotCampaignAgainBeforeOwnVoteIsDurable) {
   at.run();
 }
 
+// A disk that hung for an hour must not delay the next campaign for hours.
+TEST(Candidate, CampaignsAgainSoonAfterItsDiskHasHung) {
+  manual_node at;
+  auto log = std::make_unique<slow_vote_log>();
+  auto& disk = *log;
+  auto start = make_role_args(at, store_with(std::move(log)));
+  start.transfer = true;
+  auto role = at.system().spawn<candidate_actor>(std::move(start), candidate);
+  at.run();
+  const auto sent_requests = [&] {
+    return vote_request_flags(at, [](auto request) { return request.getPreVote(); });
+  };
+  at.advance(std::chrono::hours{1});
+  ASSERT_EQ(disk.waiting.size(), 1u);
+  disk.waiting.front()();
+  at.run();
+  EXPECT_FALSE(sent_requests().empty());
+  at.advance(3 * at.node()->timing.request_timeout);
+  EXPECT_FALSE(sent_requests().empty());
+  caf::anon_send_exit(role, caf::exit_reason::kill);
+  at.run();
+}
+
 // After a restart, the candidate skips epochs that may have been forgotten. Counting the skipped
 // epochs as failed elections would multiply the election timeout by eight.
 TEST(Candidate, SkippedEpochsDoNotIncreaseElectionBackoff) {

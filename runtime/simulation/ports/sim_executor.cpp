@@ -61,10 +61,14 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
   const auto schedule = [&](duration after, task step) {
     incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
   };
-  const auto length = std::make_shared<duration>();  // What the last run passed to simulate_work().
-  const task run{[process = incarnation_.get(), length, work = std::move(work)] {
-    *length = {};
-    process->blocking_time = length.get();
+  struct progress {
+    std::optional<duration> length;  ///< What the last run passed to simulate_work().
+    bool has_ended = false;
+  };
+  const auto job = std::make_shared<progress>();
+  const task run{[process = incarnation_.get(), job, work = std::move(work)] {
+    if (job->has_ended) return;
+    process->blocking_time = &job->length.emplace();
     work();
     process->blocking_time = nullptr;
   }};
@@ -72,9 +76,11 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
   schedule(elapsed, run);
   if (random_.bernoulli(0.25)) schedule(elapsed += delay(), run);
   schedule(elapsed + delay(),
-           task{[process = incarnation_.get(), length, receiver, callback = std::move(callback)] {
-             if (*length == duration{}) return callback();
-             process->sim->schedule_timer(*process, *length, receiver, callback);
+           task{[process = incarnation_.get(), job, run, receiver, callback = std::move(callback)] {
+             if (!job->length) run();  // The timers of a busy process can overtake each other.
+             job->has_ended = true;
+             if (*job->length == duration{}) return callback();
+             process->sim->schedule_timer(*process, *job->length, receiver, callback);
            }});
 }
 

@@ -411,6 +411,8 @@ TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
   for (int i = 0; i < 8; ++i) {
     waiting.push_back(serve_large("}"));
     serve_large("]").wait();
+    // The refused body counts until the worker has dropped it, which it does before its next job.
+    node->serve(post("till/k/Item", "{" + std::string(8'000, ' ') + "]")).wait();
   }
   EXPECT_THAT(summary_of(serve_large("}").wait()),
               testing::AllOf(HasSubstr("503"), HasSubstr("request bodies")));

@@ -339,6 +339,10 @@ class planning_round {
     if (const auto successor = group.layout.find_successor(partition);
         successor && nodes_[node].priority > 0 && nodes_[node].is_present)
       return propose(group, *successor);
+    // The partition has enough other replicas, but none of them may lead.
+    if (const auto added = is_dispensable ? group.layout.best_addition(partition, node) : no_node;
+        added != no_node)
+      return propose(group, {partition, added, node});
     if (record_shortage(group, partition, node)) return false;
     if (!is_active || group.placement.replication_factor != 0)
       explain(

@@ -287,6 +287,16 @@ TEST(Planner, CancelsAMoveThatWouldNowRemoveTheLastReplicaThatMayLead) {
   }
 }
 
+TEST(Planner, DrainsTheOnlyReplicaThatMayLeadFromAnOversizedPartition) {
+  planned_cluster cluster{3};
+  cluster.place("kv", {group_kind::raft, 1});
+  cluster.view.priorities[nth(2)] = 0;
+  cluster.view.placements.at("kv").partitions[0].replicas = {nth(1), nth(2)};
+  ASSERT_EQ(cluster.set(1, node_membership::draining), "");
+  cluster.settle();
+  EXPECT_EQ(cluster.first("kv").replicas, ids{nth(0)});
+}
+
 TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
   planned_cluster cluster{3};
   cluster.place("kv", {group_kind::raft, 0});

@@ -411,7 +411,7 @@ TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
   for (int i = 0; i < 8; ++i) {
     waiting.push_back(serve_large("}"));
     serve_large("]").wait();
-    // The refused body counts until the worker has dropped it, which it does before its next job.
+    // The refused body counts toward the limit until the worker starts its next job.
     node->serve(post("till/k/Item", "{" + std::string(8'000, ' ') + "]")).wait();
   }
   EXPECT_THAT(summary_of(serve_large("}").wait()),

@@ -251,7 +251,8 @@ class partition_assessor {
     return true;
   }
 
-  /// Takes the members from `row`. Without an assignment, all active nodes are members.
+  /// Takes the members from `row`. Without an assignment, all active nodes are members. A replica
+  /// whose node has left the cluster still adds to the size of a quorum, until a move replaces it.
   void add_assigned_members(const assignment* row) {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       const auto& name = nodes_[i].name;
@@ -259,10 +260,15 @@ class partition_assessor {
       is_voter_[i] = health_.replicas[i].is_member = true;
       ++health_.voters;
     }
-    health_.has_departed_replica =
-        row && !std::ranges::all_of(row->involved_nodes(), [this](node_id each) {
-          return layout_.view->find(each) != nullptr;
-        });
+    if (row == nullptr) return;
+    health_.has_departed_replica = std::ranges::any_of(row->involved_nodes(), [this](node_id each) {
+      return layout_.view->find(each) == nullptr;
+    });
+    if (service_.type == layout_kind::leader_follower) return;
+    health_.departed = std::ranges::count_if(row->replicas, [this](node_id id) {
+      return std::ranges::none_of(nodes_, [id](auto& each) { return node_id_of(each.name) == id; });
+    });
+    health_.voters += health_.departed;
   }
 
   /// The reports are not simultaneous with the view. A node with a newer view may already take part
@@ -405,22 +411,27 @@ class partition_assessor {
     std::map<node_id, std::size_t> positions;
     for (std::size_t i = 0; i < nodes_.size(); ++i)
       if (is_voter_[i]) positions[voters.emplace_back(node_id_of(nodes_[i].name))] = i;
+    voters.resize(health_.voters);  // The departed voters have no position.
+    const auto serves = [&](node_id id) { return !id.is_none() && is_serving(positions[id]); };
     return std::ranges::any_of(voters, [&](node_id executor) {
-      return is_serving(positions[executor]) &&
+      return serves(executor) &&
              service_.is_linked_to_quorum(executor, voters, [&](node_id x, node_id y) {
-               return is_serving(positions[y]) && hears(positions[x], positions[y]);
+               return !x.is_none() && serves(y) && hears(positions[x], positions[y]);
              });
     });
   }
 
-  /// Returns true if some reachable node executes the partition's requests.
+  /// Returns true if some reachable node executes the partition's requests. A node that forwards
+  /// its requests names an executor even if that executor rejects them.
   bool has_executor() const {
     if (service_.type == layout_kind::leader_follower || service_.has_holder())
       return health_.leader.has_value();
     return std::ranges::any_of(reports_, [this](const auto& report) {
       if (!report) return false;
       const auto executor = position_of(nodes_, report->getLeader());
-      return report->getRole() == message::Role::ACTIVE || (executor && is_reachable(*executor));
+      return report->getRole() == message::Role::ACTIVE ||
+             (executor && is_reachable(*executor) &&
+              health_.replicas[*executor].role != message::Role::REJECTING);
     });
   }
 

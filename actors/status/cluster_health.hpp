@@ -118,6 +118,7 @@ struct partition_health {
   /// The position in cluster_health::nodes of the Raft leader or of the holder, if there is one.
   std::optional<std::size_t> leader = {};
   std::size_t voters = 0;      ///< The replicas that count toward a quorum.
+  std::size_t departed = 0;    ///< Without Raft, the voters whose nodes have left the cluster.
   std::size_t serving = 0;     ///< The voters that are presumed to work.
   std::size_t needed = 1;      ///< The voters that a request needs.
   std::string reason = {};     ///< A replica's own explanation of why the partition is unavailable.

@@ -139,6 +139,16 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   return std::nullopt;
 }
 
+/// Returns true if moves can replace the departed replicas of a multi-writer partition, because a
+/// majority remains and half of the replicas can be copied from. A recovery then changes nothing.
+bool can_rebuild(const partition_health& partition) {
+  const std::size_t sources = std::ranges::count_if(partition.replicas, [](const auto& each) {
+    return each.is_member && !each.is_behind && !each.is_moving;
+  });
+  return partition.departed > 0 && 2 * partition.departed < partition.voters &&
+         2 * sources >= partition.voters;
+}
+
 /// Returns the next step for a partition that does not serve, although the `missing` nodes are few.
 std::string outage_advice(const cluster_health& health, const partition_health& partition,
                           const std::vector<std::string>& missing, bool is_raft) {
@@ -165,20 +175,20 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
            health.nodes[i].presence == node_presence::unreachable;
   });
   const bool is_raft = service.type == service_layout::kind::leader_follower;
+  const auto absent = partition.departed + missing.size();
+  const bool needs_missing = !missing.empty() && partition.voters < partition.needed + absent;
   if (service.has_holder()) {
     const auto reason = service.type == service_layout::kind::singleton
                             ? "no node runs the singleton " + service.name
                             : "no node holds the virtual addresses of " + service.name;
-    if (partition.voters >= partition.needed + missing.size())
-      return {level, reason, outage_advice(health, partition, {}, false)};
+    if (!needs_missing) return {level, reason, outage_advice(health, partition, {}, false)};
     return {level, reason + ", because " + unreachable_text(missing),
-            start_text(missing, partition.needed + missing.size() - partition.voters) +
+            start_text(missing, partition.needed + absent - partition.voters) +
                 (health.metadata.replicas == 0
                      ? ""
                      : "; if a majority is lost for good, use " + recover_command(health))};
   }
-  const bool lacks_nodes =
-      partition.voters < partition.needed + missing.size() && partition.serving < partition.needed;
+  const bool lacks_nodes = needs_missing && partition.serving < partition.needed;
   if (auto found = lacks_nodes && !partition.is_frozen
                        ? std::nullopt
                        : explain_commit_failure(health, partition, subject))
@@ -194,7 +204,9 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
   return {
       level,
       partition.reason.starts_with(reason) ? partition.reason : reason + ": " + partition.reason,
-      outage_advice(health, partition, missing, is_raft)};
+      missing.empty() && can_rebuild(partition)
+          ? "wait for the rebuild; if too few nodes remain, add one with run --join"
+          : outage_advice(health, partition, missing, is_raft)};
 }
 
 void add_outages(const cluster_health& health, std::vector<finding>& found) {

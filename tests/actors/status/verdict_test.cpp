@@ -292,6 +292,42 @@ TEST_F(Verdict, DependsOnBothQuorumsWithoutALeader) {
   EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start a,"));
 }
 
+TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
+  kv().replication = replication_pattern::leaderless;
+  use_view_of("abc");
+  view.placements["_metadata"].partitions = {{.replicas = ids("abc")}};
+  view.placements["kv"].partitions = {{.replicas = ids("abcxy")}};
+  const auto rejecting = replica("rejecting", "") + R"(,"reason":"too few")";
+  for (const auto* node : {"a", "b"}) report(node, "abc", rejecting);
+  report("c", "abc", replica("catching up", "a"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
+  EXPECT_THAT(verdict(), HasSubstr("if nothing changes, run the command recover"));
+  observations[2].status.reset();
+  for (const auto* node : {"a", "b"}) report(node, "ab", rejecting);
+  EXPECT_THAT(verdict(), HasSubstr("node c is unreachable (3 of 5 are needed) | start c"));
+}
+
+TEST_F(Verdict, AdvisesARebuildIfEnoughReplicasRemainToCopyFrom) {
+  kv().replication = replication_pattern::leaderless;
+  kv().acknowledge = acknowledgement::all;
+  use_view_of("abc");
+  view.placements["kv"].partitions = {{.replicas = ids("abcx")}};
+  for (const auto* node : {"a", "b", "c"})
+    report(node, "abc", replica("rejecting", "") + R"(,"reason":"too few")");
+  EXPECT_THAT(verdict(), testing::EndsWith("add one with run --join"));
+}
+
+TEST_F(Verdict, IgnoresAnExecutorThatRejectsRequests) {
+  kv().replication = replication_pattern::leaderless;
+  auto& row = add_fourth_node();
+  row = {.replicas = ids("bcd"), .step = move_step::switching, .joining = ids("d")};
+  report("a", "abcd", replica("proxy", "c"));
+  report("b", "abcd", replica("catching up", "c"));
+  report("c", "abcd", replica("rejecting", ""));
+  report("d", "abcd", replica("joining", "c"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
+}
+
 TEST_F(Verdict, CountsOnlyThePartitionsOnTheUnreachableNode) {
   kv() = {
       .name = "kv", .replication = replication_pattern::leaderless, .partitions = 3, .replicas = 1};

@@ -96,8 +96,7 @@ void print_table(const loss_list& list) {
   if (uncertain > 0)
     print_line(
         "{} acknowledged and uncertain: they may be lost, or may have taken effect; --replay skips "
-        "them "
-        "without --uncertain",
+        "them without --uncertain",
         uncertain);
   for (const auto& each : list.write_conflicts) print_conflicts(each);
   if (list.unreadable_bytes > 0)

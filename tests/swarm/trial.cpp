@@ -181,9 +181,10 @@ class trial {
     }
     world().run_for(std::max(start + end - world().now(), duration{}));
     // Under tight limits, the leader reads each entry from its disk for each follower. A slow disk
-    // then allows only a few writes per second.
-    const bool is_overloaded = plan_.load > 0 || (plan_.burst > 1 && plan_.has_tight_limits &&
-                                                  !plan_.disk_slowdowns.empty());
+    // then allows about 400 writes in a storm, at a steady rate.
+    const bool exceeds_disks = plan_.has_tight_limits && !plan_.disk_slowdowns.empty() &&
+                               (plan_.burst > 1 || plan_.requests > 400);
+    const bool is_overloaded = plan_.load > 0 || exceeds_disks;
     if (plan_.faults.empty() && plan_.commands.empty() && !is_overloaded &&
         !plan_.has_habit("slow_handlers")) {
       await_outcomes();

@@ -270,7 +270,8 @@ std::string find_false_signal(deployment& cluster) {
     // A replica has caught up only once it has synced the entries, and ends only once its node has
     // stored the view.
     if (cluster.world().node(name).disk().hanging() &&
-        (reason.find("is catching up") != reason.npos || reason.ends_with("is retiring")))
+        (reason.find("is catching up") != reason.npos ||
+         reason.ends_with("has not caught up yet") || reason.ends_with("is retiring")))
       continue;
     if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
         find_broken_replica(cluster).empty())

@@ -12,6 +12,8 @@
 #include <kj/encoding.h>
 
 #include <charconv>
+#include <numeric>
+#include <utility>
 
 namespace understudy {
 
@@ -53,23 +55,11 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// Asks all partitions at once. A read may go on without the partitions that fail, which
   /// `write` then receives in place of a cursor.
   void ask_all(bool tolerates_failures) {
-    for (std::size_t i = 0; i < places_.size(); ++i)
-      submit(i, {}, 0, [this, i, tolerates_failures](const call_outcome& result) {
-        if (result.kind == outcome_kind::rejected && is_handler_rejection(result.reason))
-          refusal_ = result.text;
-        if (result.kind != outcome_kind::done && failure_.empty())
-          failure_ = group_name(places_[i].first->name(),
-                                {places_[i].second, places_[i].first->partitions}) +
-                     ": " + result.text;
-        if (++answered_ < places_.size()) return;
-        if (failure_.empty() || (tolerates_failures && !replies_.empty())) return respond(failure_);
-        if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
-        if (tolerates_failures)
-          return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
-        reply_.send(unknown_response(fmt::format(
-            "{} of {} partitions have confirmed the request; repeat it to complete it ({})",
-            replies_.size(), places_.size(), failure_)));
-      });
+    tolerates_failures_ = tolerates_failures;
+    deadline_ = node_->ports.clock->now() + node_->timing.request_timeout;
+    std::vector<std::size_t> all(places_.size());
+    std::iota(all.begin(), all.end(), 0);
+    ask_each(all);
   }
 
   /// Asks only one partition of the selected service.
@@ -107,6 +97,43 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   }
 
  private:
+  /// A busy node may reject the tail of a burst to many partitions, and would do the same if the
+  /// operator repeated the request. The rejected partitions are therefore asked again, for as long
+  /// as each burst brings further replies.
+  void ask_each(const std::vector<std::size_t>& selected) {
+    waiting_ = selected.size();
+    failure_.clear();
+    for (const auto i : selected)
+      submit(i, {}, 0, [this, i, count = selected.size()](const call_outcome& result) {
+        if (result.kind != outcome_kind::done) record_failure(i, result);
+        if (--waiting_ > 0) return;
+        const bool retries = !overloaded_.empty() && overloaded_.size() < count &&
+                             overloaded_.size() + replies_.size() == places_.size() &&
+                             node_->ports.clock->now() < deadline_;
+        retries ? ask_each(std::exchange(overloaded_, {})) : conclude();
+      });
+  }
+
+  void record_failure(std::size_t place, const call_outcome& result) {
+    if (result.kind == outcome_kind::rejected) {
+      if (is_handler_rejection(result.reason)) refusal_ = result.text;
+      if (result.reason == message::Reason::OVERLOADED) overloaded_.push_back(place);
+    }
+    const auto [service, partition] = places_[place];
+    if (failure_.empty())
+      failure_ = group_name(service->name(), {partition, service->partitions}) + ": " + result.text;
+  }
+
+  void conclude() {
+    if (failure_.empty() || (tolerates_failures_ && !replies_.empty())) return respond(failure_);
+    if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
+    if (tolerates_failures_)
+      return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
+    reply_.send(unknown_response(
+        fmt::format("{} of {} partitions have confirmed the request; repeat it to complete it ({})",
+                    replies_.size(), places_.size(), failure_)));
+  }
+
   void continue_page(std::size_t place, const std::string& cursor, std::uint32_t room) {
     submit(place, cursor, room, [this, place, room](const call_outcome& result) {
       if (result.kind != outcome_kind::done)
@@ -156,9 +183,11 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   writer write_;
   std::vector<std::pair<const hosted_service*, std::uint32_t>> places_;
   std::vector<partition_reply> replies_;
-  std::size_t answered_ = 0;
-  std::string failure_;  ///< Describes the first partition that has failed.
-  std::string refusal_;  ///< Set if a partition has found the request invalid.
+  bool tolerates_failures_ = false;
+  std::size_t waiting_ = 0;              ///< The requests of the current burst without an outcome.
+  std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
+  std::string failure_;                  ///< Describes the first partition that has failed.
+  std::string refusal_;                  ///< Set if a partition has found the request invalid.
   time_point deadline_;
 };
 

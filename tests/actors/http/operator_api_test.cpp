@@ -1,0 +1,63 @@
+// Tests how an operator's request reaches all partitions, against a fake gateway.
+#include <understudy/entity.hpp>
+
+#include "runtime/entity/entity_host.hpp"
+#include "tests/actors/http/admin_fixture.hpp"
+#include "tests/runtime/net/raw_http.hpp"
+
+#include "messages/inspection.capnp.h"
+
+namespace understudy::test {
+namespace {
+
+constexpr std::uint32_t partition_count = 10;
+
+struct item : entity<Everything> {
+  using requests = list<Everything>;
+  void on(Everything::Reader) {}
+};
+
+struct OperatorApi : AdminApi {
+  OperatorApi() : AdminApi{long_timeout} {
+    service shop{"shop"};
+    shop.add<item>("item");
+    std::const_pointer_cast<node_context>(node)->entity_host =
+        std::make_shared<entities::entity_host>(
+            entities::entity_host::settings{{{shop, partition_count}}});
+  }
+
+  /// Makes the partition with the number n reject its first `rejections(n)` requests as overloaded.
+  void overload(std::function<unsigned(std::uint32_t)> rejections) {
+    const auto reply = [this, rejections](const local_message& received) {
+      for (const auto& each : received.get<execute_batch>()->requests) {
+        const auto partition = each.body->getRoot<message::OperatorRequest>().getPartition();
+        each.callback(
+            attempts[partition]++ < rejections(partition)
+                ? call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED, "busy"}
+                : call_outcome{outcome_kind::done});
+      }
+    };
+    actors.push_back(system.spawn([reply] { return caf::behavior{reply}; }));
+    node->registry->add(gateway_key("shop"), actors.back());
+  }
+  http_response park() { return send_request({"POST", "/api/v1/pending/shop/item/park", ""}); }
+
+  std::array<std::atomic<unsigned>, partition_count> attempts = {};
+};
+
+TEST_F(OperatorApi, AsksOnlyTheOverloadedPartitionsAgain) {
+  overload([](std::uint32_t partition) { return partition / 4; });
+  const auto response = park();
+  EXPECT_EQ(response.status, 200) << response.body;
+  for (std::uint32_t i = 0; i < partition_count; ++i) EXPECT_EQ(attempts[i], i / 4 + 1) << i;
+}
+
+TEST_F(OperatorApi, StopsAskingOnceNoFurtherPartitionConfirms) {
+  overload([](std::uint32_t partition) { return partition < 7 ? 0 : 100; });
+  EXPECT_THAT(park().body, HasSubstr("7 of 10 partitions have confirmed the request; repeat it to "
+                                     "complete it (shop/7: busy)"));
+  EXPECT_EQ(attempts[7], 2u);
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -364,11 +364,18 @@ void add_lagging_replicas(const cluster_health& health, std::vector<finding>& fo
         return each.level != health_level::unavailable && each.replicas[i].is_behind;
       });
     });
+    // A replica that has lost its data may wait for a departed replica, while the others serve.
+    const bool may_be_stuck = std::ranges::any_of(service.partitions, [](const auto& each) {
+      return each.departed > 0 && !can_rebuild(each);
+    });
     if (!behind.empty())
       found.push_back(
           {health_level::degraded,
            fmt::format("{} is not up to date on {}", service.layout->name, join_names(behind)),
-           catch_up_advice});
+           may_be_stuck ? "wait for the replicas to catch up; if they wait for a node that has "
+                          "left the cluster, run " +
+                              recover_command(health)
+                        : catch_up_advice});
   }
 }
 

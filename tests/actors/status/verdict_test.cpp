@@ -307,6 +307,21 @@ TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
   EXPECT_THAT(verdict(), HasSubstr("node c is unreachable (3 of 5 are needed) | start c"));
 }
 
+TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHasLeft) {
+  kv().replication = replication_pattern::leaderless;
+  kv().acknowledge = acknowledgement::async;
+  use_view_of("abc");
+  auto& row = (view.placements["kv"].partitions = {{.replicas = ids("abx")}}).front();
+  report("a", "abc", replica("catching up", "b"));
+  report("b", "abc", replica("replica", "b"));
+  report("c", "abc", replica("proxy", "b"));
+  EXPECT_EQ(verdict(),
+            "degraded: kv is not up to date on a | wait for the replicas to catch up; if they wait "
+            "for a node that has left the cluster, run the command recover");
+  row.replicas = ids("ab");
+  EXPECT_THAT(verdict(), testing::Not(HasSubstr("recover")));
+}
+
 TEST_F(Verdict, AdvisesARebuildIfEnoughReplicasRemainToCopyFrom) {
   kv().replication = replication_pattern::leaderless;
   kv().acknowledge = acknowledgement::all;

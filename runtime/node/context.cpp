@@ -18,6 +18,8 @@ std::uint64_t node_context::withdrawal_count() const {
 std::string node_context::name_of(node_id node) const {
   const auto current = view();
   if (const auto* found = current->find(node)) return found->name;
+  for (const auto& name : current->removed_nodes)
+    if (node_id_of(name) == node) return name;
   char text[20];
   std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(node.value));
   return text;

@@ -258,7 +258,12 @@ std::string find_false_signal(deployment& cluster) {
   const bool is_flawless =
       std::ranges::all_of(probes, [](const auto& each) { return each.error.empty(); });
   for (const auto& name : cluster.reachable()) {
-    const auto reason = cluster.console().unready_reason(name);
+    auto reason = cluster.console().unready_reason(name);
+    // A proxy forgets its leader if the checks since the probes have taken long.
+    if (is_flawless && reason.ends_with("no majority of the replicas is reachable")) {
+      (void)probe_all(cluster);
+      reason = cluster.console().unready_reason(name);
+    }
     for (const auto& each : probes)
       if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served() &&
           !is_frozen_elsewhere(cluster, each))

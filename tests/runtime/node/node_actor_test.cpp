@@ -301,6 +301,16 @@ TEST(NodeContext, NamesKnownNodesAndPrintsUnknownIdsInHex) {
   EXPECT_FALSE(world.node()->has_node(node_id{0xab}));
 }
 
+TEST(NodeContext, NamesARecentlyRemovedNode) {
+  manual_node world;
+  auto next = *world.node()->view();
+  ++next.version;
+  next.removed_nodes = {"x"};
+  world.node()->views->publish(next);
+  EXPECT_EQ(world.node()->name_of(node_id_of("x")), "x");
+  EXPECT_FALSE(world.node()->has_node(node_id_of("x")));
+}
+
 TEST(NodeContext, SendsToItselfWithoutTheNetwork) {
   manual_node world;
   const auto f = make_frame<message::Heartbeat>({0, {}, node_key, {}}, [](auto) {});

@@ -273,7 +273,18 @@ bool deployment::survives_loss_of(const std::string& name) {
     return each.second.file.shared.contains("service.counter") !=
            current->placements.contains("counter");
   });
-  return !current->is_provisional && !is_upgrading;
+  // A replica that has missed the first start of that service is as empty as one on a new disk.
+  const auto has_begun = [this](node_id id) {
+    const auto* known = view()->find(id);
+    if (known == nullptr || !world_.node(known->name).running()) return false;
+    return std::ranges::any_of(
+        world_.node(known->name).context()->inspector->replicas(), [](const auto* each) {
+          return each->view().service == "counter" && !each->view().commit_index.is_none();
+        });
+  };
+  const auto* added = current->find_assignment("counter", 0);
+  return !current->is_provisional && !is_upgrading &&
+         (added == nullptr || std::ranges::all_of(added->replicas, has_begun));
 }
 
 bool deployment::try_lose_disk(const std::string& name, duration length) {

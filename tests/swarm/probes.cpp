@@ -161,16 +161,16 @@ bool is_flapping(deployment& cluster, const std::string& reason) {
   });
 }
 
-/// Returns true if `reason` blames a replica that a move has taken away from the node `name`.
-bool is_retiring(deployment& cluster, const std::string& name, const std::string& reason) {
+/// Returns the assignment of the partition that `reason` names, or an empty one.
+assignment blamed_assignment(deployment& cluster, const std::string& reason) {
   const auto view = cluster.view();
   for (const auto& [service, placement] : view->placements) {
     const auto count = static_cast<std::uint32_t>(placement.partitions.size());
     for (std::uint32_t i = 0; i < count; ++i)
       if (reason.starts_with(group_name(service, {i, count}) + ": "))
-        return std::ranges::count(placement.partitions[i].retiring, node_id_of(name)) > 0;
+        return placement.partitions[i];
   }
-  return false;
+  return {};
 }
 
 /// Returns true if `probe` was forwarded to a partition that a backup has frozen. The freeze is a
@@ -270,7 +270,15 @@ std::string find_false_signal(deployment& cluster) {
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
     // A retiring replica on a hung disk cannot catch up, although the other replicas serve.
-    if (cluster.damage.faults.contains(fault_kind::hang_disk) && is_retiring(cluster, name, reason))
+    const auto row = blamed_assignment(cluster, reason);
+    const auto id = node_id_of(name);
+    if (cluster.damage.faults.contains(fault_kind::hang_disk) &&
+        std::ranges::count(row.retiring, id) > 0)
+      continue;
+    // A node that has restarted during its move may be a voter, and so waits for its copy.
+    if (const auto node = cluster.world().node(name).context();
+        node && reason.ends_with("is joining") && std::ranges::count(row.joining, id) > 0 &&
+        row.since(id) <= node->views->first_version())
       continue;
     // A replica has caught up only once it has synced the entries, and ends only once its node has
     // stored the view.

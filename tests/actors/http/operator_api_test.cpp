@@ -37,7 +37,8 @@ struct OperatorApi : AdminApi {
                 : call_outcome{outcome_kind::done});
       }
     };
-    actors.push_back(system.spawn([reply] { return caf::behavior{reply}; }));
+    // CAF 0.17 binds a null reference if a function-based actor has no arguments.
+    actors.push_back(system.spawn([reply](int) { return caf::behavior{reply}; }, 0));
     node->registry->add(gateway_key("shop"), actors.back());
   }
   http_response park() { return send_request({"POST", "/api/v1/pending/shop/item/park", ""}); }

@@ -152,6 +152,10 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   if (local == nullptr) return name + ": the local replica does not respond";
   opened_frame opened{*local};
   const auto status = opened.body<message::ServiceStatus>();
+  // A candidate for a lease serves everything that a passive node serves.
+  if (status.getRole() == message::Role::CANDIDATE && row &&
+      view.cluster->placements.at(service.name).kind == group_kind::lease)
+    return {};
   if (status.getElecting() && status.getCaughtUp() && !status.hasReason() && row &&
       hears_majority(view, *row))
     return {};

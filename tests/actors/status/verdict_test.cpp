@@ -522,6 +522,18 @@ TEST_F(Readiness, NeedsOnlyTheExecutorOfARetiringReplicaIfTheServiceHasNoQuorum)
   EXPECT_NE(reason_of("", {"kv"}), "");
 }
 
+TEST_F(Readiness, DoesNotWaitForTheElectionOfASingleton) {
+  add_fourth_node();
+  view.placements["desk"] = {.kind = group_kind::lease, .partitions = {{.replicas = ids("abc")}}};
+  auto seen = view_from("a", "bcd", {});
+  seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [](auto status) {
+                                  status.setName("desk");
+                                  status.setRole(message::Role::CANDIDATE);
+                                  status.setReason("no node is active");
+                                }));
+  EXPECT_EQ(node_unready_reason(seen, {{"desk"}}), "");
+}
+
 TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
   add_fourth_node();
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");

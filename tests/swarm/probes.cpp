@@ -149,14 +149,17 @@ bool lacks_address(deployment& cluster) {
 }
 
 /// The verdict describes one moment, but a request retries until its timeout. Both are right if a
-/// replica on a failing disk has come and gone in that time, or if the leaders keep changing.
+/// replica on a failing disk has come and gone in that time, or if leaders or holders keep
+/// changing.
 bool is_flapping(deployment& cluster, const std::string& reason) {
   const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
   return std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
     if (each.time <= since) return false;
     const bool is_new_leader = each.message.find(" role=leader ") != each.message.npos &&
                                each.message.find(metadata_group_name) == each.message.npos;
+    const bool is_new_holder = each.message.starts_with("desk: instance started");
     return each.message.starts_with("child_restarts") ||
+           (is_new_holder && reason == "no node runs the singleton desk") ||
            (is_new_leader && reason.find(" no leader") != reason.npos);
   });
 }

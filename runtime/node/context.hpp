@@ -133,7 +133,7 @@ struct node_context {
   view_ptr view() const { return views->current(); }
   /// Returns the nodes of the current view, including this node, sorted by name.
   std::vector<peer> nodes() const { return view()->nodes; }
-  /// Returns the name of `node`, or the id as 16 hexadecimal digits if `node` is not in the view.
+  /// Returns the name of a current or recently removed node, or else the id as 16 hex digits.
   std::string name_of(node_id node) const;
   /// Returns true if `node` is in the current view.
   bool has_node(node_id node) const;

@@ -135,6 +135,20 @@ std::string cut_link_reason(const node_snapshot& view, const service_layout& ser
   return {};
 }
 
+/// Returns the reason why the node waits for the lease group `name`, or an empty string. A granter
+/// waits until it can grant, so that a rolling restart keeps the majority. It does not matter who
+/// holds the lease, because the node serves everything else without a holder.
+std::string lease_unready_reason(const node_snapshot& view, const std::string& name,
+                                 const assignment& row, const frame* local) {
+  if (!is_settled_replica(row, view.node)) return {};
+  if (local == nullptr) return name + ": the local replica does not respond";
+  opened_frame opened{*local};
+  const auto status = opened.body<message::ServiceStatus>();
+  const bool is_starting =
+      status.getRole() == message::Role::OPENING || view.cluster->is_provisional;
+  return is_starting ? replica_unready_reason(name, status) : "";
+}
+
 std::string partition_unready_reason(const node_snapshot& view, const reported_service& service,
                                      std::uint32_t partition) {
   const auto name = group_name(service.name, {partition, service.partitions});
@@ -145,6 +159,8 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   const auto* row = view.cluster->find_assignment(service.name, partition);
   if (view.cluster->is_provisional && row && row->replicas.size() < view.cluster->nodes.size())
     return name + ": the metadata group has not committed the first cluster view yet";
+  if (row != nullptr && view.cluster->placements.at(service.name).kind == group_kind::lease)
+    return lease_unready_reason(view, name, *row, local);
   if (row != nullptr && local != nullptr && lacks_write_quorum(view, *row, *local))
     return forwarding_unready_reason(view, name, *row, nullptr);
   if (row != nullptr && is_dispensable(view, *row, local))
@@ -152,10 +168,6 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   if (local == nullptr) return name + ": the local replica does not respond";
   opened_frame opened{*local};
   const auto status = opened.body<message::ServiceStatus>();
-  // A candidate for a lease serves everything that a passive node serves.
-  if (status.getRole() == message::Role::CANDIDATE && row &&
-      view.cluster->placements.at(service.name).kind == group_kind::lease)
-    return {};
   if (status.getElecting() && status.getCaughtUp() && !status.hasReason() && row &&
       hears_majority(view, *row))
     return {};

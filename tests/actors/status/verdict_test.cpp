@@ -522,16 +522,42 @@ TEST_F(Readiness, NeedsOnlyTheExecutorOfARetiringReplicaIfTheServiceHasNoQuorum)
   EXPECT_NE(reason_of("", {"kv"}), "");
 }
 
-TEST_F(Readiness, DoesNotWaitForTheElectionOfASingleton) {
-  add_fourth_node();
-  view.placements["desk"] = {.kind = group_kind::lease, .partitions = {{.replicas = ids("abc")}}};
-  auto seen = view_from("a", "bcd", {});
-  seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [](auto status) {
-                                  status.setName("desk");
-                                  status.setRole(message::Role::CANDIDATE);
-                                  status.setReason("no node is active");
-                                }));
-  EXPECT_EQ(node_unready_reason(seen, {{"desk"}}), "");
+/// The readiness of nodes that run the singleton `desk`, whose granters are a, b and c.
+struct SingletonReadiness : Readiness {
+  SingletonReadiness() {
+    add_fourth_node();
+    view.placements["desk"] = {.kind = group_kind::lease, .partitions = {{.replicas = ids("abc")}}};
+  }
+
+  std::string reason_of(const std::string& node, std::string_view alive, message::Role role) {
+    auto seen = view_from(node, alive, {});
+    seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [&](auto status) {
+                                    status.setName("desk");
+                                    status.setRole(role);
+                                  }));
+    return node_unready_reason(seen, {{"desk"}});
+  }
+};
+
+TEST_F(SingletonReadiness, DoesNotWaitForAnElection) {
+  EXPECT_EQ(reason_of("a", "bcd", message::Role::CANDIDATE), "");
+}
+
+TEST_F(SingletonReadiness, NeedsNoMajorityOfTheGranters) {
+  EXPECT_EQ(reason_of("a", "d", message::Role::PASSIVE), "");
+  EXPECT_EQ(reason_of("d", "a", message::Role::INELIGIBLE), "");
+}
+
+// A request that crashes each instance would otherwise take all nodes out of the load balancer.
+TEST_F(SingletonReadiness, IgnoresTheCooldownAfterACrashLoop) {
+  EXPECT_EQ(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
+}
+
+TEST_F(SingletonReadiness, WaitsUntilAGranterCanGrant) {
+  EXPECT_NE(reason_of("a", "bcd", message::Role::OPENING), "");
+  view.placements["desk"].partitions[0].replicas = ids("abcd");
+  view.is_provisional = true;
+  EXPECT_NE(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
 }
 
 TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {

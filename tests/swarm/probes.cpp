@@ -164,6 +164,16 @@ bool is_flapping(deployment& cluster, const std::string& reason) {
   });
 }
 
+/// Returns true if a slow handler has just occupied a node, as when the delivery of its message
+/// keeps failing. A node then takes a timeout for overload (docs/reference/upgrades.md).
+bool is_explained_by_slow_handler(deployment& cluster, const probe_result& probe) {
+  const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
+  return probe.error.starts_with("request timed out") &&
+         std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
+           return each.time > since && each.message.starts_with("heartbeat_late");
+         });
+}
+
 /// Returns the assignment of the partition that `reason` names, or an empty one.
 assignment blamed_assignment(deployment& cluster, const std::string& reason) {
   const auto view = cluster.view();
@@ -269,7 +279,7 @@ std::string find_false_signal(deployment& cluster) {
     }
     for (const auto& each : probes)
       if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served() &&
-          !is_frozen_elsewhere(cluster, each))
+          !is_frozen_elsewhere(cluster, each) && !is_explained_by_slow_handler(cluster, each))
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
     // A retiring replica on a hung disk cannot catch up, although the other replicas serve.

@@ -130,7 +130,8 @@ class coordinator final : public node_actor {
     const auto behind = read_quorum_.peers_ahead_since(now() - 2 * node().timing.leader_heartbeat);
     const bool degraded = state_.progress.disk_full || state_.is_disk_stalled ||
                           (levels.writes == 1 && has_slow_disk()) ||
-                          availability_.available() < std::max(levels.reads, levels.writes) ||
+                          count_readers() < levels.reads ||
+                          availability_.available() < levels.writes ||
                           (levels.reads > 1 && availability_.available() < levels.reads + behind);
     return degraded ? readiness::DEGRADED : readiness::READY;
   }

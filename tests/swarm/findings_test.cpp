@@ -2,6 +2,7 @@
 // so each plan is written out, and runs with a few seeds for the timing.
 #include "tests/swarm/deployment.hpp"
 #include "tests/swarm/trial.hpp"
+#include "tests/swarm/workload.hpp"
 
 #include <gtest/gtest.h>
 
@@ -282,6 +283,20 @@ TEST(Findings, ANodeIsReadyIfTheMetadataLeaderLacksTheMajorityToAdmitIt) {
                  {800ms, 500ms, fault_kind::cut_one_way, {"a", "c"}},
                  {1s, lasting, fault_kind::cut_one_way, {"c", "a"}}};
   expect_no_finding(plan, 8);
+}
+
+// Node c does not hear b, so only a can collect a read quorum of all replicas.
+TEST(Findings, ACoordinatorThatItsReadQuorumCannotHearForwardsItsRequests) {
+  deployment cluster{
+      plan_for("abc", {{"service.kv", {{"replication", "'leaderless'"}, {"reads", "'all'"}}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  world.network().cut_for("b", "c", lasting);
+  world.run_for(10s);
+  EXPECT_EQ(cluster.console().unready_reason("b"), "");
+  const auto call = call_kv(cluster.client("b"), {"INCR", "key"});
+  world.run_for(1s);
+  EXPECT_TRUE(call.done());
 }
 
 // Node c learns only through b that a does not hear b. Without that report, c would take b for the

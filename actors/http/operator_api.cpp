@@ -393,9 +393,11 @@ class operator_call {
   /// receiver that a release has removed exists while it has pending work or a rule.
   void if_receiver_exists(void (operator_call::*then)() const) const {
     if (find_receiver() != nullptr) return (this->*then)();
-    const auto decide = [call = call_, then](const auto& replies, const std::string&) {
+    const auto decide = [call = call_, then](const auto& replies, const std::string& failure) {
       if (mentions_receiver(replies, call.names[0], call.names[1]))
         run(call, then);
+      else if (!failure.empty())
+        call.reply.send(unknown_response("a partition has not replied: " + failure));
       else
         call.reply.send(http_error(
             404, "service " + call.names[0] + " has no entity type or effect " + call.names[1]));

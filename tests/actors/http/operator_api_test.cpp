@@ -2,6 +2,7 @@
 #include <understudy/entity.hpp>
 
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/stored_record.hpp"
 #include "tests/actors/http/admin_fixture.hpp"
 #include "tests/runtime/net/raw_http.hpp"
 
@@ -34,7 +35,8 @@ struct OperatorApi : AdminApi {
         each.callback(
             attempts[partition]++ < rejections(partition)
                 ? call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED, "busy"}
-                : call_outcome{outcome_kind::done});
+                : call_outcome{.kind = outcome_kind::done,
+                               .reply = entities::serialize<message::OperatorReply>([](auto) {})});
       }
     };
     // CAF 0.17 binds a null reference if a function-based actor has no arguments.
@@ -58,6 +60,16 @@ TEST_F(OperatorApi, StopsAskingOnceNoFurtherPartitionConfirms) {
   EXPECT_THAT(park().body, HasSubstr("7 of 10 partitions have confirmed the request; repeat it to "
                                      "complete it (shop/7: busy)"));
   EXPECT_EQ(attempts[7], 2u);
+}
+
+// A receiver that a release has removed may have work in the partition that has not replied.
+TEST_F(OperatorApi, DeniesAReceiverOnlyIfAllPartitionsHaveReplied) {
+  overload([](std::uint32_t partition) { return partition == 7 ? 2 : 0; });
+  const auto park_removed = [this] {
+    return send_request({"POST", "/api/v1/pending/shop/removed/park", ""});
+  };
+  EXPECT_THAT(park_removed().body, HasSubstr("a partition has not replied: shop/7: busy"));
+  EXPECT_EQ(park_removed().status, 404);
 }
 
 }  // namespace

@@ -267,12 +267,15 @@ std::string find_background_work(deployment& cluster) {
 std::string find_false_signal(deployment& cluster) {
   const auto probes = probe_and_confirm(cluster);
   if (probes.empty()) return {};
+  // A node forgets failed requests, so ask all nodes before any check that takes time.
+  std::map<std::string, std::string> reasons;
+  for (const auto& name : cluster.reachable())
+    reasons[name] = cluster.console().unready_reason(name);
   if (auto problem = find_false_verdict(cluster, probes); !problem.empty()) return problem;
   const bool is_flawless =
       std::ranges::all_of(probes, [](const auto& each) { return each.error.empty(); });
-  for (const auto& name : cluster.reachable()) {
-    auto reason = cluster.console().unready_reason(name);
-    // A proxy forgets its leader if the checks since the probes have taken long.
+  for (auto& [name, reason] : reasons) {
+    // A proxy forgets its leader if the probes of other partitions have taken long.
     if (is_flawless && reason.ends_with("no majority of the replicas is reachable")) {
       (void)probe_all(cluster);
       reason = cluster.console().unready_reason(name);

@@ -163,7 +163,7 @@ enum Role {
   follower @3;
   candidate @4;    # Raft and active-passive: the node campaigns in an election.
   leader @5;       # Raft and leader-leader.
-  witness @6;      # Raft: a voter that stores no records.
+  witness @6;      # Raft: a voter that stores no records. Active-passive: it only grants leases.
   recovering @7;   # Raft: the replica has lost data, and does not count toward quorums yet.
 
   opening @8;      # Multi-writer: the replica loads its log.

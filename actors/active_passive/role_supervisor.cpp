@@ -235,8 +235,9 @@ void role_supervisor::send_status(const understudy::sender& from) {
       from.reply_address(), epoch_,
       [this](message::ServiceStatus::Builder status) {
         status.setName(group_->name);
-        status.setRole(granter_ ? static_cast<message::Role>(current_role())
-                                : message::Role::OPENING);
+        status.setRole(!granter_         ? message::Role::OPENING
+                       : group_->witness ? message::Role::WITNESS
+                                         : static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
         status.setCaughtUp(true);
         status.setIncomplete(granter_ && granter_->granters().has_replica(node().id) &&

@@ -395,6 +395,17 @@ TEST_F(Guard, TakesOverAfterLeaseExpiresWithWitness) {
   EXPECT_TRUE(hosts().address_is_only_at("b"));
 }
 
+TEST_F(Guard, IsReadyAsAWitness) {
+  start_group({.hosts = {"a", "b", "w"}, .vip = "safety = \"lease\"\n", .witness = "w"});
+  const netns_guard there{hosts().net(), "w"};
+  std::string output;
+  EXPECT_EQ(run_command({"curl", "-sS", "--fail-with-body", "--retry", "10", "--retry-delay", "1",
+                         "--retry-all-errors", "http://10.77.0.3:8101/readyz"},
+                        &output),
+            0)
+      << output;
+}
+
 TEST_F(Guard, ReportsMissingCapabilities) {
   hosts_ = std::make_unique<guard_hosts>(guard_options{});
   const netns_guard there{hosts().net(), "a"};

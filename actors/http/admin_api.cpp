@@ -334,9 +334,9 @@ void admin_api::send_readiness(const routed_request& call) const {
     if (!call.access.allows(user_role::read))
       return call.reply.send(readiness_without_details(reason.empty()));
     if (!reason.empty()) return call.reply.send(http_error(503, reason + dial_errors_text(*node_)));
-    call.reply.send(http_status(
-        200, "ready",
-        readiness_warning(*node_, services_with_full_disk(view), metadata_problem(view))));
+    call.reply.send(http_status(200, "ready",
+                                readiness_warning(*node_, services_with_full_disk(view),
+                                                  metadata_problem(view), lease_warning(view))));
   });
 }
 

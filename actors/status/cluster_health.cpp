@@ -383,8 +383,10 @@ class partition_assessor {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       auto& replica = health_.replicas[i];
       const bool works = is_working_role(replica.role);
-      const bool has_lost_data =
-          replica.role == message::Role::RECOVERING || replica.role == message::Role::BOOTSTRAP;
+      const bool lacks_grant = service_.has_holder() && !replica.is_moving && reports_[i] &&
+                               reports_[i]->getIncomplete();
+      const bool has_lost_data = lacks_grant || replica.role == message::Role::RECOVERING ||
+                                 replica.role == message::Role::BOOTSTRAP;
       replica.is_recovering =
           is_voter_[i] && is_reachable(i) && (replica.is_recovering || has_lost_data);
       replica.is_behind =

@@ -110,7 +110,7 @@ struct replica_health {
   bool is_behind = false;
   /// True if a move adds or removes the replica. Such a replica is behind only if it is recovering.
   bool is_moving = false;
-  bool is_recovering = false;  ///< True for a Raft voter that has lost data, and does not count.
+  bool is_recovering = false;  ///< True for a voter that has lost data, and does not count.
 };
 
 struct partition_health {

@@ -136,8 +136,9 @@ std::string cut_link_reason(const node_snapshot& view, const service_layout& ser
 }
 
 /// Returns the reason why the node waits for the lease group `name`, or an empty string. A granter
-/// waits until it can grant, so that a rolling restart keeps the majority. It does not matter who
-/// holds the lease, because the node serves everything else without a holder.
+/// waits until it has loaded its last grant and the view, so that a rolling restart keeps the
+/// majority. It does not matter who holds the lease, because the node serves everything else
+/// without a holder.
 std::string lease_unready_reason(const node_snapshot& view, const std::string& name,
                                  const assignment& row, const frame* local) {
   if (!is_settled_replica(row, view.node)) return {};
@@ -229,6 +230,18 @@ std::string metadata_problem(const node_snapshot& view) {
   return status.getLeader().size() > 0 || (status.getElecting() && !has_lost_vote)
              ? ""
              : "the metadata group has no leader";
+}
+
+std::string lease_warning(const node_snapshot& view) {
+  for (const auto& [name, replicas] : view.services) {
+    const auto group = view.cluster->placements.find(name);
+    if (group == view.cluster->placements.end() || group->second.kind != group_kind::lease)
+      continue;
+    for (const auto& [partition, local] : replicas)
+      if (opened_frame opened{local}; opened.body<message::ServiceStatus>().getIncomplete())
+        return "this node does not grant the lease of " + name + " yet";
+  }
+  return {};
 }
 
 std::string unready_reason(const node_context& node, const node_snapshot& view,

@@ -32,4 +32,8 @@ std::string metadata_unready_reason(const node_snapshot& view, const timing& tim
 /// Returns why the metadata group cannot commit, as far as the node knows, or an empty string.
 std::string metadata_problem(const node_snapshot& view);
 
+/// Returns a warning while the node is a granter that has yet to ask the other granters who holds a
+/// lease, or an empty string. Such a node is ready, because a dead granter can prolong the wait.
+std::string lease_warning(const node_snapshot& view);
+
 }  // namespace understudy

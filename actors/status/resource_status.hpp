@@ -19,8 +19,9 @@ void update_resource_metrics(const node_context& node);
 
 /// Returns the warning of a ready node, or an empty string. A node warns while it rejects writes
 /// for lack of memory, or because the disks of `full_services` (a comma-separated list) are full,
-/// and while the metadata group lacks its majority.
+/// and while the metadata group lacks its majority. Appends `lease_warning` (readiness.hpp).
 std::string readiness_warning(const node_context& node, const std::string& full_services,
-                              const std::string& metadata_problem);
+                              const std::string& metadata_problem,
+                              const std::string& lease_warning);
 
 }  // namespace understudy

@@ -175,7 +175,11 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
            health.nodes[i].presence == node_presence::unreachable;
   });
   const bool is_raft = service.type == service_layout::kind::leader_follower;
-  const auto absent = partition.departed + missing.size();
+  const std::size_t empty_granters =
+      service.has_holder()
+          ? std::ranges::count(partition.replicas, true, &replica_health::is_recovering)
+          : 0;
+  const auto absent = partition.departed + missing.size() + empty_granters;
   const bool needs_missing = !missing.empty() && partition.voters < partition.needed + absent;
   if (service.has_holder()) {
     const auto reason = service.type == service_layout::kind::singleton

@@ -386,6 +386,19 @@ TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
   EXPECT_THAT(verdict(), StartsWith("degraded: node a is unreachable; one more failure can stop"));
 }
 
+TEST_F(Verdict, CountsNoGranterWithAnEmptyDisk) {
+  config.services.clear();
+  config.singletons.emplace_back().name = "tickets";
+  report("a", "ac", R"("name":"tickets","incomplete":true,)" + replica("passive", ""));
+  report("c", "ac", R"("name":"tickets",)" + replica("passive", ""));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: no node runs the singleton tickets, because "
+                                    "node b is unreachable | start b"));
+  report("a", "abc", R"("name":"tickets","incomplete":true,)" + replica("passive", "b"));
+  report("b", "abc", R"("name":"tickets",)" + replica("active", "b"));
+  report("c", "abc", R"("name":"tickets",)" + replica("passive", "b"));
+  EXPECT_THAT(verdict(), StartsWith("degraded: tickets is not up to date on a"));
+}
+
 TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForAGranterThatHasLeft) {
   config.services.clear();
   config.singletons.emplace_back().name = "tickets";
@@ -553,11 +566,23 @@ TEST_F(SingletonReadiness, IgnoresTheCooldownAfterACrashLoop) {
   EXPECT_EQ(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
 }
 
-TEST_F(SingletonReadiness, WaitsUntilAGranterCanGrant) {
+TEST_F(SingletonReadiness, WaitsUntilAGranterHasLoadedItsGrantAndTheView) {
   EXPECT_NE(reason_of("a", "bcd", message::Role::OPENING), "");
   view.placements["desk"].partitions[0].replicas = ids("abcd");
   view.is_provisional = true;
   EXPECT_NE(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
+}
+
+TEST_F(SingletonReadiness, WarnsWhileAGranterWithAnEmptyDiskGrantsNothing) {
+  const auto warning_of = [&](bool is_incomplete) {
+    auto seen = view_from("a", "bcd", {});
+    seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [&](auto status) {
+                                    status.setIncomplete(is_incomplete);
+                                  }));
+    return lease_warning(seen);
+  };
+  EXPECT_EQ(warning_of(true), "this node does not grant the lease of desk yet");
+  EXPECT_EQ(warning_of(false), "");
 }
 
 TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {

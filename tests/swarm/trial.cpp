@@ -184,7 +184,12 @@ class trial {
     // then allows about 400 writes in a storm, at a steady rate.
     const bool exceeds_disks = plan_.has_tight_limits && !plan_.disk_slowdowns.empty() &&
                                (plan_.burst > 1 || plan_.requests > 400);
-    const bool is_overloaded = plan_.load > 0 || exceeds_disks;
+    // Background work can fill the small windows too. A leadership transfer may then lose a
+    // rejection (docs/patterns/leader-follower.md).
+    const bool exceeds_windows =
+        plan_.has_tight_limits &&
+        world().timeline().count("cannot commit further writes in time") > 0;
+    const bool is_overloaded = plan_.load > 0 || exceeds_disks || exceeds_windows;
     if (plan_.faults.empty() && plan_.commands.empty() && !is_overloaded &&
         !plan_.has_habit("slow_handlers")) {
       await_outcomes();

@@ -439,8 +439,12 @@ TEST(Serve, CountsAResponseUntilTheProgramTakesIt) {
   served_node node{false, "", patient};
   node->serve(post("till/k/Fill", R"({"count":900000})")).wait();
   std::vector<us::served_exchange> untaken;
-  for (int i = 0; i < 8; ++i) untaken.push_back(node->serve(get("till/k")));
   const auto probe = [&] { return node->serve(get("till/k/Page")).wait(); };
+  // The probes separate the reads, because the leader rejects the tail of a batch of large replies.
+  for (int i = 0; i < 8; ++i) {
+    untaken.push_back(node->serve(get("till/k")));
+    probe();
+  }
   EXPECT_TRUE(eventually([&] { return probe().body.find("has not taken") != std::string::npos; }));
   for (const auto& each : untaken) each.wait();
   EXPECT_EQ(probe().status, 200);

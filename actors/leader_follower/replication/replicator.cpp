@@ -72,7 +72,11 @@ log_index unelectable_send_limit(leader_actor* self) {
 void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
   rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
   if (!self->state.is_moving) return;
-  const auto& members = self->configuration();
+  // A removed voter counts until its removal is committed, because the next leader may lack that
+  // entry.
+  const auto& latest = self->configuration();
+  const auto& committed = self->store().configurations.at(self->store().commit);
+  const auto& members = committed.voter_count() > latest.voter_count() ? committed : latest;
   auto voters = body.initVoters(static_cast<unsigned>(members.voter_count()));
   for (unsigned i = 0; i < voters.size(); ++i) voters.set(i, members.nodes()[i].value);
 }

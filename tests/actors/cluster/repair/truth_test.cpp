@@ -64,6 +64,33 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDisk) {
   }
 }
 
+// The next leader may lack the entry that removes a, and then counts a as a voter again.
+TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDiskUntilItsRemovalIsCommitted) {
+  auto options = options_for(raft_pattern, 4, 1);
+  options.configure = [](auto& config) { config.moves.bytes_per_second = 256u << 10; };
+  operated_cluster run{options};
+  run.fill(200);
+  run.operations.set_membership("a", node_membership::draining);
+  run.world.run_for(2s);
+  run.node("a").restart_empty();
+  run.world.run_for(300ms);
+  run.node("a").disk().hang();  // Prevents the catch-up.
+  const auto has_appended_removal = [&](const std::string& name) {
+    return std::ranges::any_of(run.node(name).context()->inspector->replicas(),
+                               [](const auto* each) {
+                                 const auto state = each->view();
+                                 return state.service == "courier" && state.role == "leader" &&
+                                        std::ranges::count(state.members, node_id_of("a")) == 0;
+                               });
+  };
+  const std::vector<std::string> others{"b", "c", "d"};
+  ASSERT_TRUE(
+      run.world.run_until([&] { return std::ranges::any_of(others, has_appended_removal); }, 60s));
+  for (const auto& name : others) run.node(name).disk().hang();
+  run.world.run_for(300ms);
+  EXPECT_THAT(run.console.unready_reason("a"), StartsWith("courier: "));
+}
+
 /// One run of a sweep: a random cluster in which replicas move, and its operator.
 class trial {
  public:

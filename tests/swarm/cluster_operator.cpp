@@ -313,6 +313,7 @@ void cluster_operator::grow_file() {
     cluster_.world().node(name).kill();
   }
   for (const auto& name : added) cluster_.machines.at(name) = {grown};
+  cluster_.damage.has_grown_files = true;
   for (const auto& list : {old_nodes, added})
     for (const auto& name : list) cluster_.world().node(name).start();
 }

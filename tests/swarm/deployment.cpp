@@ -261,7 +261,10 @@ bool deployment::survives_loss_of(const std::string& name) {
       if (row.involves(lost) && !(survives(row.replicas) && survives(row.previous))) return false;
   // If the files grew before the first view, a group has fewer voters than its assignment for a
   // while (raft::rules::differs_from_assignment()).
-  if (auto& node = world_.node(name); node.running())
+  // Only its own replicas know that for certain.
+  auto& node = world_.node(name);
+  if (!node.running() && damage.has_grown_files) return false;
+  if (node.running())
     for (const auto* replica : node.context()->inspector->replicas()) {
       const auto state = replica->view();
       const auto voters = state.members.first(state.voters);

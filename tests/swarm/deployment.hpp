@@ -31,7 +31,8 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
-  bool forgets_keys = false;  ///< See scenario::forgets_keys.
+  bool has_grown_files = false;  ///< True once an operator has added nodes to the files.
+  bool forgets_keys = false;     ///< See scenario::forgets_keys.
   /// The services that have given up the writes of a node that was removed while unreachable
   /// (docs/operate/scaling.md).
   std::set<std::string> abandoned_hand_overs;

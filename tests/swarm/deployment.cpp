@@ -110,6 +110,14 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
                           host.context()->has_node(host.context()->id)))
       return "a witness or a node with priority 0 campaigns" + suffix();
   }
+  // A rollback can also let the same node win an epoch twice.
+  if (state.role == "leader" && state.entries_digest == 0) {
+    const auto first =
+        leader_starts_
+            .try_emplace({std::string{state.service}, state.epoch, host.name()}, host.start_count())
+            .first;
+    damage.has_repeated_vote |= damage.may_have_forked() && first->second != host.start_count();
+  }
   // A leader does not count the time in its handlers against its followers.
   const bool is_busy =
       host.current_incarnation()->busy_until + config().timing.heartbeat > world_.now();

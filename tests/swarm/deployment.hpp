@@ -107,6 +107,8 @@ class deployment {
   bool has_tight_limits_;
   std::deque<cluster_config> versions_;
   cluster_invariants invariants_;
+  /// By group, epoch and Raft leader: the start count of the process that has won the epoch.
+  std::map<std::tuple<std::string, epoch, std::string>, std::uint64_t> leader_starts_;
   message_checker messages_;
   simulation world_;
   elastic_operator views_;

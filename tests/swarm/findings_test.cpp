@@ -299,6 +299,19 @@ TEST(Findings, ACoordinatorThatItsReadQuorumCannotHearForwardsItsRequests) {
   EXPECT_TRUE(call.done());
 }
 
+TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
+  auto plan = plan_for("abcde", {{"service.kv",
+                                  {{"replication", "'leaderless'"},
+                                   {"replicas", "1"},
+                                   {"durability", "'interval'"},
+                                   {"sync_interval_ms", "2000"}}}});
+  plan.requests = 0;
+  plan.own_tables["d"] = plan.file.nodes.at("d");
+  plan.own_tables["d"]["weight"] = "1000";  // Moves the replica to d.
+  plan.faults = {{1s, 2s, fault_kind::crash, {"d"}}};
+  expect_no_finding(plan);
+}
+
 // Node c learns only through b that a does not hear b. Without that report, c would take b for the
 // better leader, and b would hand the leadership back for ever.
 TEST(Findings, TheLeadershipsSettleIfTwoLinksFailInOneDirection) {

@@ -175,6 +175,19 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   return replica_unready_reason(name, status);
 }
 
+/// Returns true if an active node lacks `service`, or a draining node that still has a replica of
+/// it. A new group begins only once all its replicas run.
+bool awaits_upgrade(const cluster_view& view, const std::string& service) {
+  const auto group = view.placements.find(service);
+  const auto lacks_replica = [&](const peer& node) {
+    return std::ranges::count(node.missing_groups, service) > 0 &&
+           std::ranges::any_of(group->second.partitions,
+                               [&](const assignment& row) { return row.involves(node.id); });
+  };
+  return view.is_missing_somewhere(service) ||
+         (group != view.placements.end() && std::ranges::any_of(view.nodes, lacks_replica));
+}
+
 }  // namespace
 
 std::string unserved_reason(const node_snapshot& view,
@@ -182,7 +195,7 @@ std::string unserved_reason(const node_snapshot& view,
   for (const auto& group : view.unserved) {
     const auto service = group.substr(0, group.find('/'));
     if (std::ranges::count(services, service, &reported_service::name) > 0 &&
-        !view.cluster->is_missing_somewhere(service))
+        !awaits_upgrade(*view.cluster, service))
       return group + ": the writes through this node get no response";
   }
   return {};
@@ -192,7 +205,7 @@ std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services) {
   for (const auto& service : services) {
     // Waiting for a quorum of this service would stop the upgrade that adds or removes the service.
-    if (view.cluster->is_missing_somewhere(service.name)) continue;
+    if (awaits_upgrade(*view.cluster, service.name)) continue;
     for (std::uint32_t i = 0; i < service.partitions; ++i)
       if (auto reason = partition_unready_reason(view, service, i); !reason.empty()) return reason;
   }

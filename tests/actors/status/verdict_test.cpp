@@ -592,6 +592,15 @@ TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
   EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
 }
 
+TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasAReplica) {
+  auto& row = add_fourth_node();
+  view.nodes[2].missing_groups = {"kv"};
+  view.nodes[2].membership = node_membership::draining;
+  EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  row.replicas = ids("abd");
+  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+}
+
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
   using std::chrono::seconds;
   add_fourth_node();

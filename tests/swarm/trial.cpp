@@ -56,17 +56,22 @@ std::string find_unready_node(deployment& cluster) {
 /// Waits until the cluster serves and is at rest. `backlog` is the time that its handlers may need.
 void require_progress(deployment& cluster, cluster_operator& admin, const std::string& check,
                       duration backlog = {}) {
-  require_soon(
-      cluster, check,
-      [&] {
-        auto problem = admin.finish();
-        if (problem.empty()) problem = cluster.describe_pending_moves();
-        if (problem.empty()) problem = find_unready_node(cluster);
-        if (problem.empty()) problem = find_background_work(cluster);
-        if (problem.empty()) problem = find_failing_request(cluster);
-        return problem;
-      },
-      timeout_of(cluster) + backlog);
+  const auto find_problem = [&] {
+    auto problem = admin.finish();
+    if (problem.empty()) problem = cluster.describe_pending_moves();
+    if (problem.empty()) problem = find_unready_node(cluster);
+    if (problem.empty()) problem = find_background_work(cluster);
+    if (problem.empty()) problem = find_failing_request(cluster);
+    return problem;
+  };
+  // The operator waits before each step, so a recovery that also needs a higher priority can use up
+  // the time.
+  const auto count_raises = [&] {
+    return cluster.world().timeline().count("operator: raises the priority");
+  };
+  const auto raises = count_raises();
+  if (!cluster.await(find_problem, timeout_of(cluster) + backlog).empty())
+    require_soon(cluster, check, find_problem, count_raises() > raises ? timeout_of(cluster) : 0s);
   require_soon(
       cluster, check,
       [&] {

@@ -27,6 +27,8 @@ constexpr duration relay_acknowledge_delay = 200ms;
 constexpr duration relay_retry_delay = 100ms;
 /// The time until the next attempt of a message or timer that must wait for an upgrade or a crash.
 constexpr duration relay_blocked_delay = 1s;
+/// After a failed step, the relay pauses for this many times the step's duration.
+constexpr int relay_pause_factor = 4;
 constexpr std::int64_t congested_job_delay_ms = 20;
 constexpr std::int64_t relay_clock_tolerance_ms = 100;
 constexpr std::size_t timers_per_request_max = 512;
@@ -40,6 +42,7 @@ constexpr std::size_t channel_requests_max = 4096;
 struct relay_step {
   bool is_running = false;
   std::uint64_t pass = 0;  ///< The number of the pass that has started the step.
+  time_point started_at{};
   time_point not_before{};
   /// For how long work has been due without any progress. Counts ticks, and so ignores pauses.
   std::chrono::seconds stuck_for{};
@@ -95,6 +98,7 @@ class relay_pacer {
       return false;
     }
     step.pass = pass_count_;
+    step.started_at = actor_.now();
     ++open_steps_;
     return step.is_running = true;
   }
@@ -104,6 +108,14 @@ class relay_pacer {
     step.not_before = actor_.now() + retry_delay;
     const bool was_last = step.pass == pass_count_ && --open_steps_ == 0;
     wake_at(was_last ? actor_.now() : step.not_before);
+  }
+
+  /// Ends a step whose handlers may have run in vain. A leader refuses a write only after its
+  /// handler has run, so prompt retries of a slow handler would keep an overloaded leader from
+  /// catching up. The pause therefore grows with the time that the step has taken.
+  void end_after_failure(relay_step& step) {
+    end(step, std::clamp<duration>(relay_pause_factor * (actor_.now() - step.started_at),
+                                   relay_retry_delay, relay_blocked_delay));
   }
 
  private:
@@ -261,7 +273,7 @@ class channel_driver : driver_context {
         [this, channel, first_number, entity = awaiting_entity(*stored_message{messages[0]}),
          last_number = last->getNumber()](const outbox_reply* reply) {
           auto& progress = channels_.at(channel);
-          if (reply == nullptr) return pacer_.end(progress, relay_retry_delay);
+          if (reply == nullptr) return pacer_.end_after_failure(progress);
           const auto through = (*reply)->getThrough();
           const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
           progress.fetch_count =
@@ -325,7 +337,7 @@ class timer_driver : driver_context {
           needs_clock_ |= reply == nullptr;
           const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
           only_reclaims_ = only_reclaims_ ? has_fired : reply == nullptr;
-          if (reply == nullptr) return pacer_.end(step_, relay_retry_delay);
+          if (reply == nullptr) return pacer_.end_after_failure(step_);
           if (has_fired) step_.stuck_for = {};
           // Without progress, the local index lags behind the replica that has executed the
           // request.

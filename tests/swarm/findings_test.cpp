@@ -312,6 +312,26 @@ TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
   expect_no_finding(plan);
 }
 
+// Without b, each delivery runs the handler of 300 ms on a, and is then refused.
+TEST(Findings, ARefusedDeliveryOfASlowMessageLeavesTheNodeMostOfItsTime) {
+  deployment cluster{plan_for(
+      "ab", {{"service.shop", {{"replication", "'leaderless'"}, {"acknowledge", "'async'"}}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  world.node("b").crash();
+  world.run_for(3s);
+  const auto call = cluster.client("a").call<Publish>(ref<courier>{"0"}, [](auto out) {
+    auto start = out.initStart();
+    start.setWay(Start::Way::MESSAGE);
+    start.initBackground().setMicros(300'000);
+  });
+  world.run_for(20s);
+  ASSERT_TRUE(call.done());
+  const auto runs = world.timeline().count("heartbeat_late");
+  EXPECT_GT(runs, 0u);
+  EXPECT_LE(runs, 25u);
+}
+
 // Node c learns only through b that a does not hear b. Without that report, c would take b for the
 // better leader, and b would hand the leadership back for ever.
 TEST(Findings, TheLeadershipsSettleIfTwoLinksFailInOneDirection) {

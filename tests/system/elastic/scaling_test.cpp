@@ -228,7 +228,10 @@ TEST(Scaling, WarnsThatRemovingAnUnreachableLeaderGivesUpItsWrites) {
 TEST(Scaling, NamesTheNodeWithoutWhichAMoveHasNoMajority) {
   elastic_processes nodes{{"a", "b"}, ""};
   ASSERT_TRUE(nodes.settles("ab", 1));
+  nodes.run("lead --node a");
   nodes.cluster.kill_hard("b");
+  // Until a steps down, it can commit the removal alone, because it is the only remaining voter.
+  ASSERT_TRUE(nodes.prints("status", "\na +up +kv +(follower|candidate)"));
   nodes.run("nodes remove b --no-wait");
   EXPECT_TRUE(nodes.prints("nodes list", "the return of b"));
 }

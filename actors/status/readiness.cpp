@@ -175,14 +175,15 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   return replica_unready_reason(name, status);
 }
 
-/// Returns true if an active node lacks `service`, or a draining node that still has a replica of
-/// it. A new group begins only once all its replicas run.
+/// Returns true if an active node lacks `service`, or a draining node with a replica of a group
+/// that may not have begun. A new group begins only once all its replicas run.
 bool awaits_upgrade(const cluster_view& view, const std::string& service) {
   const auto group = view.placements.find(service);
   const auto lacks_replica = [&](const peer& node) {
     return std::ranges::count(node.missing_groups, service) > 0 &&
-           std::ranges::any_of(group->second.partitions,
-                               [&](const assignment& row) { return row.involves(node.id); });
+           std::ranges::any_of(group->second.partitions, [&](const assignment& row) {
+             return !row.is_bootstrapped && row.involves(node.id);
+           });
   };
   return view.is_missing_somewhere(service) ||
          (group != view.placements.end() && std::ranges::any_of(view.nodes, lacks_replica));

@@ -599,6 +599,10 @@ TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasARepl
   EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
   row.replicas = ids("abd");
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  // Node c runs no replica that could end the hand-over.
+  row.retiring = ids("c");
+  row.is_bootstrapped = true;
+  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
 }
 
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {

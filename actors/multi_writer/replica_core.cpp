@@ -142,7 +142,6 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
                        std::bind_front(&log_backlog::add, &open_->backlog)},
                       &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
-  was_initialized_ = open_->data->log().is_initialized();
   // The original of a copied directory may have counted since the copy was made.
   if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
     log.mark_uninitialized();
@@ -187,8 +186,7 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
   // A directory that has served before is not missing, even if a power failure has taken all
   // entries.
-  const bool is_new = !was_initialized_ && log.last_index().is_none() &&
-                      (log.changes().vote().epoch.is_none() || log.directory_id() != 0);
+  const bool is_new = !log.was_initialized() && log.last_index().is_none();
   const bool lacks_data = group_.existing && !is_recovered && is_new;
   if (peers.caught_up && (peers.initialized > 0 || (!lacks_data && peers.uncontacted.empty())))
     bootstrap();

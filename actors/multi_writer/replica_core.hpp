@@ -157,10 +157,9 @@ class replica_core {
   std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.
   bool quiescent_ = false;        ///< True if that timer uses the quiescent interval.
   bool flush_scheduled_ = false;
-  bool was_initialized_ = false;  ///< True if the log was initialized when it was opened.
-  bool bootstrapping_ = false;    ///< True while the mark "initialized" is being written.
-  bool snapshotting_ = false;     ///< True while a timer paces the chunks of a local snapshot.
-  bool disk_full_ = false;        ///< The state of the disk in the last event.
+  bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
+  bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.
+  bool disk_full_ = false;      ///< The state of the disk in the last event.
 };
 
 }  // namespace understudy::multi_writer

@@ -13,6 +13,8 @@ namespace {
 constexpr epoch only_epoch{1};
 /// An epoch may only increase, so a new directory id adds a random number of at least this size.
 constexpr std::uint64_t directory_id_min = std::uint64_t{1} << 44;
+/// Set in the id of a directory that was initialized after a move had given it the id.
+constexpr std::uint64_t was_initialized_flag = std::uint64_t{1} << 62;
 
 }  // namespace
 
@@ -93,7 +95,14 @@ void entry_log::mark_initialized(node_id self, std::function<void()> callback) {
 }
 
 void entry_log::mark_uninitialized() {
-  uninitialize(1, [] {});
+  auto id = changes_->vote().epoch.value + 1;
+  if (is_initialized() && id >= directory_id_min) id |= was_initialized_flag;
+  uninitialize(id, [] {});
+}
+
+bool entry_log::was_initialized() const {
+  const auto id = directory_id();
+  return id == 0 ? !changes_->vote().epoch.is_none() : (id & was_initialized_flag) != 0;
 }
 
 std::uint64_t entry_log::directory_id() const {
@@ -102,16 +111,16 @@ std::uint64_t entry_log::directory_id() const {
 }
 
 void entry_log::draw_directory_id(random_source& random, std::function<void()> callback) {
-  uninitialize(directory_id_min + random.next() % directory_id_min, std::move(callback));
+  const auto increment = directory_id_min + random.next() % directory_id_min;
+  uninitialize(changes_->vote().epoch.value + increment, std::move(callback));
 }
 
-void entry_log::uninitialize(std::uint64_t id_increment, std::function<void()> callback) {
+void entry_log::uninitialize(std::uint64_t id, std::function<void()> callback) {
   uninitializing_ = reports_initialized();
-  changes_->store_vote({{changes_->vote().epoch.value + id_increment}, {}},
-                       [this, callback = std::move(callback)] {
-                         uninitializing_ = false;
-                         callback();
-                       });
+  changes_->store_vote({{id}, {}}, [this, callback = std::move(callback)] {
+    uninitializing_ = false;
+    callback();
+  });
 }
 
 }  // namespace understudy::multi_writer

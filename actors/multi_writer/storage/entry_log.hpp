@@ -78,6 +78,8 @@ class entry_log {
   bool is_durably_initialized() const { return is_initialized() && !initializing_; }
   /// Marks the directory as uninitialized, and changes the directory's id.
   void mark_uninitialized();
+  /// Returns true if the directory is initialized, or was so until mark_uninitialized().
+  bool was_initialized() const;
 
   /// Returns the id that identifies an uninitialized directory in a move, or 0 if there is none.
   std::uint64_t directory_id() const;
@@ -87,7 +89,7 @@ class entry_log {
 
  private:
   void on_durable(log_index durable);
-  void uninitialize(std::uint64_t id_increment, std::function<void()> callback);
+  void uninitialize(std::uint64_t id, std::function<void()> callback);
 
   std::unique_ptr<change_log> changes_;
   log_directory directory_;

@@ -7,6 +7,7 @@
 #include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "actors/replica/scheduling/request_queue.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -65,6 +66,7 @@ class leader final : public node_actor {
     return serve(std::move(table),
                  {[this](const export_snapshot& request) { core_->run_export_step(request); },
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
                   [this](const node_status_changed& change) { router_->on_node_changed(change); }});
   }
 

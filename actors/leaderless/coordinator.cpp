@@ -27,6 +27,7 @@
 #include "messages/text.hpp"
 #include "runtime/cluster/link_table.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
@@ -87,6 +88,7 @@ class coordinator final : public node_actor {
                   [this](const task_finished& done) { schedule_task(done.task, done.has_more); },
                   [this](const export_snapshot& request) { post(replica_, request); },
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
                   [this](const node_status_changed& change) { router_->on_node_changed(change); }});
   }
 

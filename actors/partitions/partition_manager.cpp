@@ -56,6 +56,12 @@ struct managed_partition {
   std::weak_ptr<const void> holder = {};        ///< See hold_replica.
 
   bool runs_replica() const { return started && started->type == partition_actor::kind::replica; }
+  /// Returns true if the actor is a replica or a proxy of a pattern with several writers.
+  bool runs_multi_writer() const {
+    return started && started->type != partition_actor::kind::awaits_view &&
+           (pattern == replication_pattern::leaderless ||
+            pattern == replication_pattern::leader_leader);
+  }
 };
 
 std::vector<managed_partition> list_partitions(const replica_environment& environment,
@@ -122,12 +128,16 @@ class partition_manager final : public supervisor {
     post(watcher, view_changed{node().view()});
   }
 
-  /// Makes idle replicas check whether another replica should lead, and free what space they can.
+  /// Makes idle Raft replicas check whether another replica should lead, and free what space they
+  /// can. Makes the actors of multi-writer partitions select their executors again.
   void wake_replicas() {
-    for (std::size_t i = 0; i < partitions_.size(); ++i)
-      if (partitions_[i].runs_replica() &&
-          partitions_[i].pattern == replication_pattern::leader_follower)
+    for (std::size_t i = 0; i < partitions_.size(); ++i) {
+      const auto& each = partitions_[i];
+      if (each.runs_multi_writer())
+        post(child_actor(i), conditions_changed{});
+      else if (each.runs_replica() && each.pattern == replication_pattern::leader_follower)
         post(child_actor(i), view_changed{node().view()});
+    }
   }
 
   void adopt(const cluster_view& next) {
@@ -265,9 +275,7 @@ class partition_manager final : public supervisor {
     if (ends_replica && definition.name() != metadata_group_name)
       report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;
-    const bool has_several_writers = partition.pattern == replication_pattern::leaderless ||
-                                     partition.pattern == replication_pattern::leader_leader;
-    if (partition.runs_replica() || (has_several_writers && wanted.type != kind::awaits_view))
+    if (partition.runs_replica() || partition.runs_multi_writer())
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
     std::string reason;

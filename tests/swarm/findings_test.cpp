@@ -299,6 +299,39 @@ TEST(Findings, ACoordinatorThatItsReadQuorumCannotHearForwardsItsRequests) {
   EXPECT_TRUE(call.done());
 }
 
+// Node b hears a and c, which are ready, but neither would receive a request that b forwards.
+TEST(Findings, ACoordinatorThatNoReplicaHearsKeepsItsRequests) {
+  deployment cluster{plan_for("abc", {{"service.kv", {{"replication", "'leaderless'"}}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  for (const auto* to : {"a", "c"}) world.network().cut_for("b", to, lasting);
+  world.run_for(10s);
+  const auto call =
+      call_kv(cluster.client("b"), {"INCR", "key"},
+              {.acknowledge = acknowledgement::async, .reads = {read_policy::kind::local}});
+  world.run_for(1s);
+  EXPECT_TRUE(call.done());
+}
+
+TEST(Findings, AProxyForwardsToAReplicaThatHearsIt) {
+  deployment cluster{
+      plan_for("abcd", {{"service.kv", {{"replication", "'leaderless'"}, {"replicas", "3"}}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  const auto view = cluster.view();
+  const auto replicas = view->replicas_of("kv", 0);
+  const auto is_proxy = [&](const peer& each) {
+    return std::ranges::count(replicas, each.id) == 0;
+  };
+  const auto proxy = std::ranges::find_if(view->nodes, is_proxy)->name;
+  world.network().cut_for(proxy, view->find(replicas.front())->name, lasting);
+  world.run_for(10s);
+  EXPECT_EQ(cluster.console().unready_reason(proxy), "");
+  const auto call = call_kv(cluster.client(proxy), {"INCR", "key"});
+  world.run_for(1s);
+  EXPECT_TRUE(call.done());
+}
+
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
   auto plan = plan_for("abcde", {{"service.kv",
                                   {{"replication", "'leaderless'"},
@@ -310,6 +343,16 @@ TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
   plan.own_tables["d"]["weight"] = "1000";  // Moves the replica to d.
   plan.faults = {{1s, 2s, fault_kind::crash, {"d"}}};
   expect_no_finding(plan);
+  // Each of two replicas restarts once while the other is down, and so cannot catch up.
+  plan.file.shared["service.kv"]["replicas"] = "2";
+  plan.own_tables["e"] = plan.file.nodes.at("e");
+  plan.own_tables["e"]["weight"] = "1000";
+  plan.length = 7s;
+  plan.faults = {{1s, 2s, fault_kind::crash, {"d"}},
+                 {1s, 3s, fault_kind::crash, {"e"}},
+                 {3500ms, 2s, fault_kind::crash, {"d"}},
+                 {4500ms, 1s, fault_kind::crash, {"e"}}};
+  expect_no_finding(plan, 24);
 }
 
 // Without b, each delivery runs the handler of 300 ms on a, and is then refused.

@@ -4,6 +4,7 @@
 #include "actors/multi_writer/routing/request_router.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "runtime/cluster/link_table.hpp"
+#include "runtime/node/controller_client.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -47,6 +48,7 @@ class proxy_actor final : public node_actor {
     return serve(std::move(table),
                  {[](const export_snapshot&) {},  // The completion reports the missing replica.
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
+                  [this](const conditions_changed&) { router_->on_conditions_changed(); },
                   [this](const node_status_changed& change) { router_->on_node_changed(change); }});
   }
 

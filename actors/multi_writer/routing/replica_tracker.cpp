@@ -1,5 +1,6 @@
 #include "actors/multi_writer/routing/replica_tracker.hpp"
 
+#include "runtime/cluster/link_table.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <algorithm>
@@ -33,8 +34,19 @@ std::vector<replica_candidate> replica_tracker::candidates() const {
   return all;
 }
 
+/// Drops the replicas that do not hear this node. They seem ready, but would receive no request.
+/// If no other replica is available, they stay, so that the node's readiness can name the cut link.
+std::vector<replica_candidate> replica_tracker::reachable_candidates() const {
+  const auto& node = self_.node();
+  auto reachable = candidates();
+  if (!node.links->has_cut_links()) return reachable;
+  for (const auto deaf : node.links->deaf_to(node.id))
+    std::erase_if(reachable, [deaf](const auto& each) { return each.node == deaf; });
+  return select_replica(reachable, {}).is_none() ? candidates() : reachable;
+}
+
 replica_id replica_tracker::executor() const {
-  auto all = candidates();
+  auto all = reachable_candidates();
   std::vector<node_id> ready;
   if (!is_ready(self_.node().id))
     for (const auto& each : all)

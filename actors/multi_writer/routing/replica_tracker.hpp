@@ -70,6 +70,7 @@ class replica_tracker {
   const replica_status* find(node_id node) const;
   replica_status* find(node_id node);
   std::vector<replica_candidate> candidates() const;
+  std::vector<replica_candidate> reachable_candidates() const;
   static bool needs_watch(const replica_status& replica);
   void send_watch(node_id to);
   void send_availability(node_id to, bool is_reply) const;

@@ -67,6 +67,8 @@ class request_router {
   void set_local(local_replica state);
   void on_node_changed(const node_status_changed& change);
   void on_assignment_changed();
+  /// Selects the executor again, because a link or the speed of a node has changed.
+  void on_conditions_changed() { update(); }
   /// Announces the end of the local replica. Writes that other replicas execute stay in progress.
   void on_exit();
 

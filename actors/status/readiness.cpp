@@ -175,15 +175,17 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   return replica_unready_reason(name, status);
 }
 
-/// Returns true if an active node lacks `service`, or a draining node with a replica of a group
-/// that may not have begun. A new group begins only once all its replicas run.
+/// Returns true if an active node lacks `service`, or a draining node that still has a replica of
+/// it. A new group begins only once all its replicas run. A node that is merely retiring does not
+/// count, because without the service it never ends its hand-over.
 bool awaits_upgrade(const cluster_view& view, const std::string& service) {
   const auto group = view.placements.find(service);
   const auto lacks_replica = [&](const peer& node) {
+    const auto needs_node = [&](const assignment& row) {
+      return row.is_moving() ? row.involves(node.id) : row.has_replica(node.id);
+    };
     return std::ranges::count(node.missing_groups, service) > 0 &&
-           std::ranges::any_of(group->second.partitions, [&](const assignment& row) {
-             return !row.is_bootstrapped && row.involves(node.id);
-           });
+           std::ranges::any_of(group->second.partitions, needs_node);
   };
   return view.is_missing_somewhere(service) ||
          (group != view.placements.end() && std::ranges::any_of(view.nodes, lacks_replica));

@@ -596,12 +596,14 @@ TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasARepl
   auto& row = add_fourth_node();
   view.nodes[2].missing_groups = {"kv"};
   view.nodes[2].membership = node_membership::draining;
-  EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  for (const bool has_moved : {false, true}) {
+    row.is_bootstrapped = has_moved;
+    EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  }
   row.replicas = ids("abd");
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
   // Node c runs no replica that could end the hand-over.
   row.retiring = ids("c");
-  row.is_bootstrapped = true;
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
 }
 

@@ -18,6 +18,9 @@ append_verdict match_previous(const change_log& log, log_index previous,
   if (local_epoch && (*local_epoch == previous_epoch || mutant(bug::previous_epoch_unchecked)))
     return {true, {}};
   coverage_mark(coverage_point::append_conflict);
+  // A compacted entry was committed, and is not of a newer epoch than the last compacted entry.
+  if (!local_epoch && previous_epoch > *log.epoch_at(log.first_index().previous()))
+    return {false, log.first_index(), true};
   // Skip back over the whole conflicting epoch in one step. Stop at the commit index, unless the
   // conflict is in the committed entries.
   const bool diverged = local_epoch && previous <= commit;

@@ -20,7 +20,8 @@ using counter::Total;
 /// commit different entries at the same index.
 class unchecked_cluster {
  public:
-  explicit unchecked_cluster(std::uint64_t seed) : sim_{{.seed = seed}, program()} {}
+  explicit unchecked_cluster(std::uint64_t seed, const cluster_config& config = simulated_config())
+      : sim_{{.seed = seed}, program(config)} {}
 
   /// Retries an addition until the addition succeeds. Returns the new total, or 0 after `limit`.
   std::int64_t add(const std::string& node, duration limit = 20s) {
@@ -45,10 +46,10 @@ class unchecked_cluster {
   simulation& sim() { return sim_; }
 
  private:
-  static node_program program() {
+  static node_program program(const cluster_config& config) {
     app all{.name = "counter"};
     all.services.push_back(counter_service());
-    return make_program(all, simulated_config());
+    return make_program(all, config);
   }
 
   simulation sim_;
@@ -78,6 +79,36 @@ TEST(DiskRollback, ClusterStaysAvailableAfterAMajorityRollsBack) {
     overruled += sim.coverage().count(coverage_point::committed_log_diverged);
   });
   EXPECT_GT(overruled, 0u) << "the replicas never disagreed about what was committed";
+}
+
+TEST(DiskRollback, AFollowerNoticesALeaderWhoseLogEndsBeforeItsOwnBegins) {
+  auto config = simulated_config();
+  config.log.segment_bytes = config.log.snapshot_bytes = 4096;
+  config.log.retain_bytes = 0;
+  unchecked_cluster cluster{1, config};
+  auto& sim = cluster.sim();
+  ASSERT_EQ(cluster.add("a"), 1);
+  cluster.stop_all();
+  const auto b = sim.node("b").disk().back_up();
+  const auto c = sim.node("c").disk().back_up();
+  cluster.start({"a", "b", "c"});
+  for (int i = 2; i < 200; ++i) ASSERT_EQ(cluster.add("a"), i);
+  cluster.stop_all();
+  sim.run_for(1s);  // No delayed message reveals the rollback.
+  sim.node("b").disk().restore(b, false);
+  sim.node("c").disk().restore(c, false);
+  cluster.start({"b", "c"});
+  // Further elections take b and c beyond the epoch of a.
+  for (int i = 2; i < 6; ++i) {
+    for (const auto* name : {"b", "c"}) EXPECT_TRUE(sim.node(name).stop());
+    cluster.start({"b", "c"});
+    ASSERT_EQ(cluster.add("b"), i);
+  }
+  cluster.start({"a"});
+  sim.run_for(5s);
+  EXPECT_EQ(sim.coverage().count(coverage_point::committed_log_diverged), 1u);
+  EXPECT_TRUE(sim.node("b").stop());
+  EXPECT_EQ(cluster.add("a"), 6) << "a is part of the quorum again";
 }
 
 }  // namespace

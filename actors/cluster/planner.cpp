@@ -143,14 +143,23 @@ class planning_round {
                               [this](node_id each) { return view_.find(each); });
   }
 
+  /// Returns true if a former replica of `row` is handing over its entries. A node that is absent
+  /// or lacks the service cannot, and so must not delay the next move.
+  bool is_handing_over(const planned_group& group, const assignment& row) const {
+    return std::ranges::any_of(row.retiring, [&](node_id id) {
+      const auto* node = view_.find(id);
+      return node != nullptr && facts_of(id).is_present &&
+             std::ranges::count(node->missing_groups, group.name) == 0;
+    });
+  }
+
   /// Returns true if the partition can carry out `change` now, and keeps a quorum afterwards.
   bool is_feasible(const planned_group& group, const replica_change& change) {
     const auto kind = group.placement.kind;
     const auto& current = group.placement.partitions[change.partition];
     const auto add = id_of(current, change.add);
     const auto remove = id_of(current, change.remove);
-    if (kind == group_kind::multi_writer && !remove.is_none() &&
-        count_present(current.retiring) > 0)
+    if (kind == group_kind::multi_writer && !remove.is_none() && is_handing_over(group, current))
       return false;
     auto next = current.replicas;
     std::erase(next, remove);

@@ -365,6 +365,17 @@ TEST(Planner, RemovesNoMultiWriterReplicaBeforeTheLastOneHasHandedOver) {
   EXPECT_EQ(planned.moves[0].add, nth(4));
 }
 
+TEST(Planner, WaitsForNoHandOverOfANodeThatLacksTheService) {
+  planned_cluster cluster{5};
+  cluster.place("kv", {group_kind::multi_writer, 3});
+  cluster.first("kv").retiring = {nth(3)};
+  cluster.view.nodes[3].missing_groups = {"kv"};
+  ASSERT_EQ(cluster.set(3, node_membership::draining), "");
+  const auto planned = plan_moves(cluster.view, {{nth(0), rebuild_ms}});
+  ASSERT_EQ(planned.moves.size(), 1u);
+  EXPECT_EQ(planned.moves[0].add, nth(4));
+}
+
 // scylladb/scylladb#23456: a removal hung with racks of unequal size.
 TEST(NodeRules, RefusesAtOnceToDrainTheOnlyNodeOfARequiredZone) {
   planned_cluster cluster{5, 3};

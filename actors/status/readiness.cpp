@@ -175,43 +175,41 @@ std::string partition_unready_reason(const node_snapshot& view, const reported_s
   return replica_unready_reason(name, status);
 }
 
-/// Returns true if an active node lacks `service`, or a draining node that still has a replica of
-/// it. A new group begins only once all its replicas run. A node that is merely retiring does not
-/// count, because without the service it never ends its hand-over.
-bool awaits_upgrade(const cluster_view& view, const std::string& service) {
-  const auto group = view.placements.find(service);
-  const auto lacks_replica = [&](const peer& node) {
-    const auto needs_node = [&](const assignment& row) {
-      return row.is_moving() ? row.involves(node.id) : row.has_replica(node.id);
-    };
-    return std::ranges::count(node.missing_groups, service) > 0 &&
-           std::ranges::any_of(group->second.partitions, needs_node);
-  };
-  return view.is_missing_somewhere(service) ||
-         (group != view.placements.end() && std::ranges::any_of(view.nodes, lacks_replica));
+/// Returns true if an active node lacks `service`, or a draining node that `partition` needs. A new
+/// group begins only once all its replicas run. A node that is still retiring from an earlier move
+/// does not count, because without the service it never ends its hand-over.
+bool awaits_upgrade(const cluster_view& view, const std::string& service, std::uint32_t partition) {
+  if (view.is_missing_somewhere(service)) return true;
+  const auto* row = view.find_assignment(service, partition);
+  return row != nullptr && std::ranges::any_of(view.nodes, [&](const peer& node) {
+           return std::ranges::count(node.missing_groups, service) > 0 &&
+                  (row->has_replica(node.id) || std::ranges::count(row->previous, node.id) > 0);
+         });
 }
 
 }  // namespace
 
 std::string unserved_reason(const node_snapshot& view,
                             const std::vector<reported_service>& services) {
-  for (const auto& group : view.unserved) {
-    const auto service = group.substr(0, group.find('/'));
-    if (std::ranges::count(services, service, &reported_service::name) > 0 &&
-        !awaits_upgrade(*view.cluster, service))
-      return group + ": the writes through this node get no response";
-  }
+  if (view.unserved.empty()) return {};
+  for (const auto& service : services)
+    for (std::uint32_t i = 0; i < service.partitions; ++i) {
+      const auto group = group_name(service.name, {i, service.partitions});
+      if (std::ranges::count(view.unserved, group) > 0 &&
+          !awaits_upgrade(*view.cluster, service.name, i))
+        return group + ": the writes through this node get no response";
+    }
   return {};
 }
 
 std::string node_unready_reason(const node_snapshot& view,
                                 const std::vector<reported_service>& services) {
-  for (const auto& service : services) {
-    // Waiting for a quorum of this service would stop the upgrade that adds or removes the service.
-    if (awaits_upgrade(*view.cluster, service.name)) continue;
-    for (std::uint32_t i = 0; i < service.partitions; ++i)
-      if (auto reason = partition_unready_reason(view, service, i); !reason.empty()) return reason;
-  }
+  for (const auto& service : services)
+    for (std::uint32_t i = 0; i < service.partitions; ++i) {
+      auto reason = partition_unready_reason(view, service, i);
+      // Waiting for this partition would stop the upgrade that adds or removes the service.
+      if (!reason.empty() && !awaits_upgrade(*view.cluster, service.name, i)) return reason;
+    }
   return {};
 }
 

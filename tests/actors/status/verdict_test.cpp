@@ -604,7 +604,22 @@ TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasARepl
   EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
   // Node c runs no replica that could end the hand-over.
   row.retiring = ids("c");
-  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  for (const auto step : {move_step::none, move_step::copying}) {
+    row.step = step;
+    EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  }
+}
+
+TEST_F(Readiness, ChecksThePartitionsThatADrainingNodeWithoutTheServiceHasLeft) {
+  add_fourth_node();
+  view.placements["kv"].partitions.push_back({.replicas = ids("abd")});
+  view.nodes[2].missing_groups = {"kv"};
+  view.nodes[2].membership = node_membership::draining;
+  auto seen = view_from("a", "bcd", {});
+  seen.unserved = {"kv/0", "kv/1"};
+  const std::vector<reported_service> services{{.name = "kv", .partitions = 2}};
+  EXPECT_EQ(node_unready_reason(seen, services), "kv/1: the local replica does not respond");
+  EXPECT_EQ(unserved_reason(seen, services), "kv/1: the writes through this node get no response");
 }
 
 TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {

@@ -102,15 +102,16 @@ check-upgrade: configured
 	@for each in $(BUILD) $(BUILD)-frozen/build; do cmake --build $$each -j $(JOBS) --target archive || exit 1; done
 	@tests/system/formats/upgrade_test.py $(BUILD)-frozen/build/tests/archive $(BUILD)/tests/archive
 
-# Tests of real processes mostly wait, so ctest runs two more tests than there are cores.
+# Tests of real processes mostly wait, so ctest runs two more tests than there are cores. The timeouts only catch hangs.
+# They are set here, because the same test takes ten times as long in the soak.
 run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 2))
 
 test: build
-	@$(run_tests)
+	@$(run_tests) --timeout 900
 
 # tests/support/soak.hpp explains the variable.
 soak: build
-	@UNDERSTUDY_SOAK=1 $(run_tests)
+	@UNDERSTUDY_SOAK=1 $(run_tests) --timeout 3600
 
 # docs/internals/testing.md explains the sweep. Each core runs seeds of its own. With SEED, runs only that seed.
 swarm: configured
@@ -133,12 +134,12 @@ sanitize: build
 	@cmake -S . -B $(BUILD)-asan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=address,undefined \
 	  -DUNDERSTUDY_FUZZERS=ON
 	@cmake --build $(BUILD)-asan -j $(JOBS)
-	@ctest --test-dir $(BUILD)-asan --output-on-failure -LE net
+	@ctest --test-dir $(BUILD)-asan --output-on-failure --timeout 3600 -LE net
 	@tests/system/determinism/compare_hashes.sh $(BUILD)/tests/cluster_hashes $(BUILD)-asan/tests/cluster_hashes 20
 	@cmake -S . -B $(BUILD)-tsan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=thread
 	@cmake --build $(BUILD)-tsan -j $(JOBS)
-	@ctest --test-dir $(BUILD)-tsan --output-on-failure -LE 'net|cluster|sim'
-	@ctest --test-dir $(BUILD)-tsan --output-on-failure -R '^http_threads$$'
+	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -LE 'net|cluster|sim'
+	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -R '^http_threads$$'
 
 # Only the fuzzers are built with the sanitizers. The programs that write the seeds link the ordinary libraries.
 fuzz: deps

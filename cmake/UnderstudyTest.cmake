@@ -59,17 +59,13 @@ endfunction()
 #   SOAK        Skips the test except in `make soak`. `program` must then be a path.
 function(understudy_test_run name)
   cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "COMMAND" ${ARGN})
-  set(timeout 900)  # Only catches hangs. No test depends on the speed of the machine.
-  if(UNDERSTUDY_SANITIZE OR arg_SOAK)
-    set(timeout 3600)
-  endif()
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
       UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
   if(arg_SOAK)
     list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/only_in_soak.sh)
   endif()
   add_test(NAME ${name} COMMAND ${arg_COMMAND})
-  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${environment}")
+  set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} ENVIRONMENT "${environment}")
   if(arg_SOAK)
     set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
   endif()

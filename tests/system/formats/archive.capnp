@@ -23,3 +23,4 @@ struct Held { padding @0 :Data; }
 struct Enter {}
 struct Open {}
 struct Announce { receivers @0 :UInt32; }
+struct Hold {}

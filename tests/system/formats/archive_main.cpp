@@ -2,7 +2,8 @@
 // service for each way to store records, and starts background work of every kind.
 //
 // With ARCHIVE_HOLDS_WORK in its environment, the program cannot finish that work, which therefore
-// stays in the files: the effect fails, Refused becomes a dead letter, and Held has no handler.
+// stays in the files: the effect and the undo of a tour fail, Refused becomes a dead letter, and
+// Held has no handler. All later messages to an entity wait behind its Held.
 #include <understudy/app.hpp>
 #include <understudy/steps.hpp>
 
@@ -90,7 +91,8 @@ struct gate : us::entity<Waiting> {
 /// A flow that waits at the gate with the same key.
 template <storage Storage>
 struct trip : us::steps<trip<Storage>, Mark> {
-  using requests = us::list<Start>;
+  using requests = us::list<Start, Hold>;
+  using messages = us::list<Held>;
   using step = typename us::steps<trip, Mark>::step;
   static auto plan() {
     return std::array{step{"book", &trip::book, &trip::refund}, step{"enter", &trip::enter}};
@@ -100,9 +102,53 @@ struct trip : us::steps<trip<Storage>, Mark> {
     this->edit().setText(client.id());
     this->start_steps();
   }
+  void on(Hold::Reader) { this->template send<Held>(us::ref<trip>{this->key()}); }
+  void on(Held::Reader) {}
   void book() { mark("booked"); }
   void refund() { mark("refunded"); }
   void enter() { this->template send<Enter>(us::ref<gate<Storage>>{this->key()}); }
+  void finished(const us::ending& end) {
+    this->template reply<Mark>(this->read().getText()).setText(end.done() ? "done" : "failed");
+  }
+
+  void mark(const char* text) {
+    this->template send<Mark>(us::ref<ledger<Storage>>{this->key()}).setText(text);
+  }
+};
+
+/// A flow that runs the trip with the same key as its child, and then fans out.
+template <storage Storage>
+struct tour : us::steps<tour<Storage>, Mark> {
+  using requests = us::list<Announce, Hold>;
+  using messages = us::list<Held>;
+  using tables = us::list<us::table<Mark, "receivers">>;
+  using step = typename us::steps<tour, Mark>::step;
+  static auto plan() {
+    return std::array{step{"pack", &tour::pack, &tour::unpack}, step{"travel", &tour::travel},
+                      step{"announce", &tour::announce}};
+  }
+
+  void on(Announce::Reader request, us::responder<Mark> client) {
+    for (unsigned i = 0; i < request.getReceivers(); ++i)
+      this->template rows<Mark>().edit(this->key() + std::to_string(i));
+    this->edit().setText(client.id());
+    this->start_steps();
+  }
+  void on(Hold::Reader) { this->template send<Held>(us::ref<tour>{this->key()}); }
+  void on(Held::Reader) {}
+  void pack() { mark("packed"); }
+  void unpack() {
+    if (holds_work()) throw std::runtime_error{"the lock is stuck"};
+    mark("unpacked");
+  }
+  void travel() { this->template send<Start>(us::ref<trip<Storage>>{this->key()}); }
+  /// The sweep of the cleared table waits for the fan-out, whose end waits behind the tour's Held.
+  void announce() {
+    this->template send<Held>(us::ref<tour>{this->key()});
+    auto receivers = this->template rows<Mark>();
+    this->template send_each<Held, ledger<storage::leaderless>>(receivers).initPadding(200'000);
+    receivers.clear();
+  }
   void finished(const us::ending& end) {
     this->template reply<Mark>(this->read().getText()).setText(end.done() ? "done" : "failed");
   }
@@ -126,10 +172,12 @@ us::service make_service(const char* name) {
   if constexpr (Storage == storage::memory || Storage == storage::rocksdb) {
     made.add<gate<Storage>>("gate");
     made.add<trip<Storage>>("trip");
+    made.add<tour<Storage>>("tour");
   }
   if (holds_work())
-    std::erase_if(us::detail::service_access::receivers(made).front().handlers,
-                  [](const auto& each) { return each.type() == capnp::typeId<Held>(); });
+    for (auto& receiver : us::detail::service_access::receivers(made))
+      std::erase_if(receiver.handlers,
+                    [](const auto& each) { return each.type() == capnp::typeId<Held>(); });
   return made;
 }
 

@@ -2,7 +2,7 @@
 """Starts nodes on the data directories and on the backup that each release has left, and finishes their waiting work.
 
 Usage: golden_test.py ARCHIVE_PROGRAM CLOCK_LIBRARY
-       golden_test.py ARCHIVE_PROGRAM --write FILE.tar.xz      writes the golden files of a new release
+       golden_test.py ARCHIVE_PROGRAM --write FOLDER      adds the golden files that FOLDER lacks
 """
 
 import concurrent.futures
@@ -111,17 +111,67 @@ def finish_work(cluster, locations):
     for i in 1, *range(10, 20):
         cluster.expect_marks("rocksdb", f"filler{i}", "news")
     check(cluster.request("a", "POST", "/api/v1/pending/memory/ledger/unpark?type=Mark&key=parked"), (200, {"existed": True}), "unparking")
+
+
+def expect_rest(cluster):
     cluster.expect("the end of all work", cluster.pending, set())
     cluster.wait_until_healthy("a")
 
 
+def start_flows(cluster):
+    """Stops a tour at each kind of work between a parent and its child. Returns the paths of the replies."""
+    locations = {}
+    for service in WITH_LEADER:
+        def inspect(query):
+            return json.dumps(cluster.request("a", "GET", f"/api/v1/entities/{service}/{query}")[1])
+
+        for key in "answered", "cancelling", "undoing", "announced", service:
+            path = f"{service}/tour/{key}/Announce"
+            accepted = cluster.call(path, {"receivers": RECEIVERS if key == service else 1}, status=202)
+            locations[f"{service}/{key}"] = f"/api/v1/services/{path}?id={accepted['id']}"
+            cluster.wait_until(f"{key} at the gate", lambda: "Enter" in inspect(f"gate?key={key}"))
+        for entity, key in ("tour", "answered"), ("trip", "cancelling"):
+            cluster.call(f"{service}/{entity}/{key}/Hold", {})
+        for key in "answered", "announced":
+            cluster.call(f"{service}/gate/{key}/Open", {})
+        for key in "cancelling", "undoing":
+            cluster.request("a", "DELETE", locations[f"{service}/{key}"], None, {"Prefer": "wait=1"})
+        cluster.expect("the failed undo", lambda: dead_letters(cluster, service), 1)
+        wanted = {(service, kind) for kind in ("answer", "cancellation", "fan-out")}
+        cluster.expect("the kinds of work that are missing", lambda: wanted - cluster.pending(), set())
+        # This fan-out comes last, because it congests the channels.
+        cluster.call(f"{service}/gate/{service}/Open", {})
+        cluster.wait_until("the long fan-out", lambda: service in inspect("tour?step=announce"))
+    return locations
+
+
+def finish_flows(cluster, locations):
+    for service in WITH_LEADER:
+        cluster.expect("the failed undo", lambda: dead_letters(cluster, service), 1)
+    cluster.command("dead-letters", "replay", "--all")
+    for service in WITH_LEADER:
+        for key in "answered", "announced", service:
+            expect_reply(cluster, "GET", locations[f"{service}/{key}"], "done")
+            cluster.expect_marks(service, key, "packed", "booked")
+        for key in "cancelling", "undoing":
+            expect_reply(cluster, "GET", locations[f"{service}/{key}"], "failed")
+            cluster.expect_marks(service, key, "packed", "booked", "refunded", "unpacked")
+        for i in range(RECEIVERS):
+            cluster.expect_marks("leaderless", f"{service}{i}", "held")
+
+
+# For each golden file of a release: the functions that start its work, and that finish it.
+CONTENTS = {"cluster.tar.xz": (start_work, finish_work), "flows.tar.xz": (start_flows, finish_flows)}
+
+
 def write(program, target):
+    start, _ = CONTENTS[target.name]
     with Archive(program) as cluster:
         cluster.start("abc", env=os.environ | {"ARCHIVE_HOLDS_WORK": "1"})
         cluster.wait_until_healthy("a")
         write_redo_logs(cluster)
         write_records(cluster)
-        facts = {"locations": start_work(cluster), "time_ms": int(time.time() * 1000)}
+        facts = {"locations": start(cluster), "time_ms": int(time.time() * 1000)}
         cluster.command("backup", "--to", "backup")
         print(cluster.command("pending"))
         (cluster.directory / "facts.json").write_text(json.dumps(facts))
@@ -146,26 +196,31 @@ def start_from(cluster, golden, names, clock_library):
 
 
 def test(program, clock_library, golden):
+    _, finish = CONTENTS[golden.name]
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, list("abc"), clock_library)
         for service in WITH_LEADER:
             for node in "ab":
                 add(cluster, service, node)  # The stored idempotency key makes this call a retry.
         check_records(cluster)
-        finish_work(cluster, locations)
+        finish(cluster, locations)
+        expect_rest(cluster)
         # A node that cannot read a file sets it aside, and would get the data from the others.
         check(list(cluster.directory.rglob("*.damaged")), [], "the unreadable files")
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, ["backup"], clock_library)
         cluster.command("restore", "--from", "backup")
         check_records(cluster)
-        finish_work(cluster, locations)
+        finish(cluster, locations)
+        expect_rest(cluster)
 
 
 if sys.argv[2] == "--write":
-    write(sys.argv[1], sys.argv[3])
+    for each in (pathlib.Path(sys.argv[3], name) for name in CONTENTS):
+        if not each.exists():
+            write(sys.argv[1], each)
 else:
-    releases = sorted(GOLDEN.glob("*/cluster.tar.xz"))
-    assert releases, f"{GOLDEN} has no golden files"
-    for each in releases:
+    archives = sorted(GOLDEN.glob("*/*.tar.xz"))
+    assert archives, f"{GOLDEN} has no golden files"
+    for each in archives:
         test(*sys.argv[1:], each)

@@ -22,6 +22,12 @@ struct ClusterNode {
   fileKeys @13 :List(Text);
   certifiedHosts @14 :List(Text);
   joinedAt @15 :UInt64;
+  frontends @16 :List(Frontend);
+
+  struct Frontend {
+    key @0 :Text;
+    address @1 :Text;
+  }
 }
 
 struct ClusterView {

@@ -43,6 +43,9 @@ status check_description(const peer& node, unsigned priority) {
       (node.address.empty() || parse_endpoint(node.address)) &&
       std::ranges::all_of(node.file_keys, is_short) &&
       std::ranges::all_of(
+          node.frontends,
+          [&](const auto& each) { return is_short(each.first) && is_short(each.second); }) &&
+      std::ranges::all_of(
           std::array{node.address, node.admin, node.zone, node.host, node.certificate_name},
           is_short))
     return done{};

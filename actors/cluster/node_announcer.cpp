@@ -90,8 +90,8 @@ class node_announcer final : public node_actor {
   void report_file_differences() const {
     const auto shared = node().settings->current();
     const auto& own = cluster_->file_settings;
-    // A file for `run --join` needs no shared tables.
-    if (own.find("[service") != own.npos)
+    // A file for `run --join` needs only the cluster's name.
+    if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(cluster_->shared_settings))
       if (const auto keys = keys_of(compare_settings(
               cluster_->shared_settings, with_removed_services(own, cluster_->shared_settings)));
           !keys.empty())

@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/cluster/node_contact.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
@@ -30,6 +31,7 @@ class zone_actor final : public node_actor {
   void handle_check_view(message::HealthReport::Reader view, const understudy::sender& from);
   void broadcast_view();
   void update_zone();
+  void update_name_servers();
   void publish_answers();
   std::uint32_t next_serial() const;
   bool can_start_serving(const std::vector<health_votes>& votes) const;
@@ -45,6 +47,7 @@ class zone_actor final : public node_actor {
   bool serving_ = false;
   time_point startup_deadline_;
   std::uint64_t sequence_ = 0;
+  std::uint64_t followed_version_ = 0;  ///< The cluster view that the name servers come from.
   std::uint32_t serial_ = 0;  ///< The highest SOA serial known to have been served by any node.
   caf::actor checker_;
 };
@@ -104,6 +107,7 @@ void zone_actor::on_exit() {
 }
 
 void zone_actor::tick() {
+  update_name_servers();
   broadcast_view();
   if (view_.expire(now())) update_zone();
   after(node().timing.heartbeat_timeout / broadcasts_per_ttl, [this] { tick(); });
@@ -175,6 +179,19 @@ void zone_actor::update_zone() {
   }
   if (std::exchange(serving_, true) && healthy == healthy_) return;
   healthy_ = healthy;
+  serial_ = next_serial();
+  publish_answers();
+}
+
+void zone_actor::update_name_servers() {
+  const auto cluster = node().view();
+  if (!setup_.name_server_of ||
+      std::exchange(followed_version_, cluster->version) == cluster->version)
+    return;
+  std::vector<name_server> servers;
+  for (const auto& each : cluster->nodes)
+    if (auto server = setup_.name_server_of(contact_of(each))) servers.push_back(*server);
+  if (std::exchange(setup_.zone.name_servers, servers) == servers || !serving_) return;
   serial_ = next_serial();
   publish_answers();
 }

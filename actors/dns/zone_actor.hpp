@@ -7,10 +7,12 @@
 /// combines the results of all nodes by majority vote. A report expires after the heartbeat
 /// timeout, so the actor sends a report on every change and also several times per timeout.
 ///
-/// When the set of healthy backends changes, the actor logs an event and publishes a new answer
-/// table to the DNS responders. The responders fail all queries until the first table exists. The
+/// When the healthy backends or the name servers change, the actor publishes a new answer table to
+/// the DNS responders. The responders fail all queries until the first table exists. The
 /// actor publishes the first table once every backend has a local or remote check result, or at the
 /// latest after the longest check timeout plus one heartbeat interval.
+
+#include <understudy/config.hpp>
 
 #include "actors/dns/health_table.hpp"
 #include "actors/health/health_checker.hpp"
@@ -20,8 +22,10 @@
 #include <caf/actor.hpp>
 #include <caf/fwd.hpp>
 
+#include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,6 +67,8 @@ struct zone_actor_setup {
   std::shared_ptr<answer_table_holder> answers;
   std::shared_ptr<backend_table> table;
   std::shared_ptr<void> responders;  ///< Keeps the DNS responders alive until the zone actor exits.
+  /// See zone_server_options::name_server_of.
+  std::function<std::optional<name_server>(const node_config&)> name_server_of = {};
 };
 
 actor_key zone_actor_key();

@@ -34,7 +34,7 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
                          {{"at", understudy::to_string(address)}, {"zone", options.zone.name}});
   return spawn_zone_actor(system, node,
                           {options.zone, options.checks, std::make_shared<live_prober>(), answers,
-                           table_of(node->id), std::move(listeners)});
+                           table_of(node->id), std::move(listeners), options.name_server_of});
 }
 
 void zone_server::add_status(const node_context& node, message::NodeStatus::Builder status) {

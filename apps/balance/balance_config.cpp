@@ -3,7 +3,9 @@
 #include <understudy/config_reader.hpp>
 
 #include <arpa/inet.h>
+#include <functional>
 #include <map>
+#include <optional>
 #include <set>
 
 namespace balance {
@@ -50,27 +52,48 @@ void read_zone(const understudy::toml_reader& file, understudy::dns::zone& out) 
       from->integer_or("answers_max", 1, backends_max, static_cast<std::int64_t>(out.answers_max)));
 }
 
-// Adds a name server record for each node that serves DNS. The public address comes from [zone.ns]
-// and defaults to the node's listen address.
+/// Returns the name server that `node` runs, at the address in `public_addresses` or else at the
+/// listening address. Returns nullopt if the node has no listener, or none that clients can use.
+std::optional<understudy::dns::name_server> name_server_of(
+    const std::map<std::string, std::string>& public_addresses,
+    const understudy::node_config& node) {
+  if (!node.frontends.contains("dns")) return std::nullopt;
+  const auto listed = public_addresses.find(node.name);
+  auto address = listed != public_addresses.end() ? listed->second : node.frontends.at("dns").host;
+  if (address == "localhost") address = "127.0.0.1";
+  if (address == "0.0.0.0" || address == "::" || !is_ip_address(address)) return std::nullopt;
+  return understudy::dns::name_server{"ns-" + node.name, address};
+}
+
+/// Reads the key `ns`, and adds a name server for each node that serves DNS.
+///
+/// A file must match its own nodes. The settings that the cluster has stored need not: `ns` may
+/// name a node that has not joined yet or has been removed, and that must not keep the other nodes
+/// from starting. With stored settings, only the local node is checked, which comes first.
 void read_name_servers(const understudy::toml_reader& file,
-                       const understudy::cluster_config& cluster, understudy::dns::zone& out) {
+                       const understudy::cluster_config& cluster, config& out) {
   const auto zone = *file.table("zone");
-  const auto ns_table = zone.table("ns");
   std::vector<std::string> dns_nodes;
   for (const auto& node : cluster.nodes)
     if (node.frontends.contains("dns")) dns_nodes.push_back(node.name);
-  if (dns_nodes.empty())
+  if (dns_nodes.empty() && !cluster.is_received)
     file.fail("node", "no node has the key dns, so no node would answer queries");
-  if (ns_table) ns_table->allow_only(dns_nodes);
+  std::map<std::string, std::string> public_addresses;
+  if (const auto listed = zone.table("ns")) {
+    if (!cluster.is_received) listed->allow_only(dns_nodes);
+    for (const auto& name : listed->keys()) public_addresses[name] = listed->string(name);
+  }
+  out.name_server_of = std::bind_front(name_server_of, public_addresses);
   for (const auto& name : dns_nodes) {
-    auto address = cluster.find_node(name)->frontends.at("dns").host;
-    if (ns_table) address = ns_table->string_or(name, address);
-    if (address == "localhost") address = "127.0.0.1";
-    if (address == "0.0.0.0" || address == "::" || !is_ip_address(address))
-      zone.fail("ns", "node " + name + " listens at " + address +
+    const auto& node = *cluster.find_node(name);
+    if (const auto server = out.name_server_of(node))
+      out.zone.name_servers.push_back(*server);
+    else if (public_addresses.contains(name))
+      zone.table("ns")->fail(name, "must be the IP address that clients use");
+    else if (!cluster.is_received || name == cluster.nodes.front().name)
+      zone.fail("ns", "node " + name + " listens at " + node.frontends.at("dns").host +
                           "; set the address that clients use: ns = { " + name +
                           " = \"192.0.2.1\" }");
-    out.name_servers.push_back({"ns-" + name, address});
   }
 }
 
@@ -154,7 +177,7 @@ std::vector<std::string> config_table_names() {
 config read_config(const understudy::toml_reader& file, const understudy::cluster_config& cluster) {
   config result;
   read_zone(file, result.zone);
-  read_name_servers(file, cluster, result.zone);
+  read_name_servers(file, cluster, result);
   read_backends(file, result);
   if (auto limits = file.table("limits")) {
     limits->allow_only({"responses_per_second", "tcp_connections_max"});

@@ -67,6 +67,8 @@ struct peer {
   /// The version of the view in which the current holder of the name has joined, or 0 for a node of
   /// the first view. A process with an older view is a former holder (former_member_mark.hpp).
   std::uint64_t joined_at = 0;
+  /// The addresses of the node's frontends as "host:port", by their keys, such as "dns".
+  std::map<std::string, std::string> frontends = {};
 
   friend bool operator==(const peer&, const peer&) = default;
 };

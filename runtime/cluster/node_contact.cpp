@@ -6,6 +6,8 @@ namespace understudy {
 
 peer configured_peer(const node_config& node) {
   const auto text_of = [](const endpoint& at) { return at.port == 0 ? "" : to_string(at); };
+  std::map<std::string, std::string> frontends;
+  for (const auto& [key, address] : node.frontends) frontends[key] = to_string(address);
   return {.id = node_id_of(node.name),
           .name = node.name,
           .address = text_of(node.address),
@@ -14,7 +16,8 @@ peer configured_peer(const node_config& node) {
           .host = node.host,
           .weight = node.weight,
           .certificate_name = node.certificate_name,
-          .is_witness = node.is_witness};
+          .is_witness = node.is_witness,
+          .frontends = std::move(frontends)};
 }
 
 node_config contact_of(const peer& node) {
@@ -23,6 +26,8 @@ node_config contact_of(const peer& node) {
   contact.certificate_name = node.certificate_name;
   if (const auto address = parse_endpoint(node.address)) contact.address = *address;
   if (const auto admin = parse_endpoint(node.admin)) contact.admin = *admin;
+  for (const auto& [key, text] : node.frontends)
+    if (const auto address = parse_endpoint(text)) contact.frontends[key] = *address;
   return contact;
 }
 

@@ -12,7 +12,7 @@ namespace understudy {
 /// Returns the entry of `node` in a cluster view.
 peer configured_peer(const node_config& node);
 
-/// Returns the name, the addresses and the certificate name of a node of the cluster view.
+/// Returns the name, the addresses, the frontends and the certificate name of a node of the view.
 node_config contact_of(const peer& node);
 
 /// Returns the address of the node's dashboard, such as "https://a.example:8101/". The node must

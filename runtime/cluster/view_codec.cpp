@@ -146,10 +146,17 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   write_names(node.file_keys, to.initFileKeys(list_size(node.file_keys)));
   write_names(node.certified_hosts, to.initCertifiedHosts(list_size(node.certified_hosts)));
   to.setJoinedAt(node.joined_at);
+  auto frontends = to.initFrontends(static_cast<unsigned>(node.frontends.size()));
+  for (unsigned i = 0; const auto& [key, address] : node.frontends) {
+    frontends[i].setKey(key);
+    frontends[i++].setAddress(address);
+  }
 }
 
 peer read_node(message::ClusterNode::Reader from) {
   const std::string name = from.getName();
+  std::map<std::string, std::string> frontends;
+  for (const auto each : from.getFrontends()) frontends[each.getKey()] = each.getAddress();
   return {.id = node_id_of(name),
           .name = name,
           .address = from.getAddress(),
@@ -165,7 +172,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .is_witness = from.getIsWitness(),
           .file_keys = read_names(from.getFileKeys()),
           .certified_hosts = read_names(from.getCertifiedHosts()),
-          .joined_at = from.getJoinedAt()};
+          .joined_at = from.getJoinedAt(),
+          .frontends = std::move(frontends)};
 }
 
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {

@@ -91,6 +91,11 @@ result<cluster_config> parse_shared_settings(const std::string& text) {
   return parse_settings_as(text, schema_of_tables(text));
 }
 
+bool has_tables_besides_cluster(const std::string& text) {
+  const auto table = parse_or_empty(text);
+  return table.size() > (table.contains("cluster") ? 1u : 0u);
+}
+
 status check_added_tables(const std::string& previous, const std::string& next,
                           const config_schema& schema) {
   const auto before = schema_of_tables(previous);

@@ -18,6 +18,9 @@ std::string shared_settings_of(const toml_reader& root);
 /// and the program's own tables are not checked. The result has one stand-in node.
 result<cluster_config> parse_shared_settings(const std::string& text);
 
+/// Returns true if `text` has a table other than `[cluster]`.
+bool has_tables_besides_cluster(const std::string& text);
+
 /// A key that has different values in two versions of the settings.
 struct settings_difference {
   std::string key;     ///< The dotted name, such as "service.kv.replicas".

@@ -37,6 +37,9 @@ struct backend {
 struct name_server {
   std::string name;     ///< The server's name, relative to the zone.
   std::string address;  ///< An IPv4 or IPv6 address in text form.
+
+  /// Compares the names and the addresses.
+  friend bool operator==(const name_server&, const name_server&) = default;
 };
 
 /// Selects the response for a service name whose backends are all down.

@@ -25,9 +25,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "messages/status.capnp.h"
@@ -47,6 +49,10 @@ struct zone_server_options {
   /// The maximum number of TCP connections. A further connection replaces the connection that has
   /// been idle for the longest time.
   std::size_t tcp_connections_max = 256;
+  /// Returns the name server that a node of the cluster runs, or nullopt if the node runs none. If
+  /// this function is set, `zone.name_servers` follows the nodes as they join and leave, so that
+  /// all nodes give the same answers. The argument has the node's name, addresses and frontends.
+  std::function<std::optional<name_server>(const node_config&)> name_server_of = {};
 };
 
 /// Serves a zone on each node of this process. Call `start()` from `frontend::start` and

@@ -237,7 +237,8 @@ struct cluster_config {
   std::string file_users = {};
   /// True if `shared_settings` come from a cluster view that the local node has stored.
   bool has_stored_settings = false;
-  /// True if the other nodes come from the cluster view instead of a file.
+  /// True if the other nodes come from the cluster view instead of a file. The local node is then
+  /// the first of `nodes`, and the others have only their names, addresses and frontends.
   bool is_received = false;
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};

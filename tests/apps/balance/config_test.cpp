@@ -104,6 +104,7 @@ TEST(BalanceConfig, NamesTheLineAndKeyOfEachError) {
       {zone + web1 + "check = { type = \"command\", command = \"/bin/true\" }\n",
        "14: backend.check.command: must be an array of strings, is a string"},
       {zone + "ns = { b = \"10.0.0.1\" }\n" + web1, "10: zone.ns.b: unknown key"},
+      {zone + "ns = { a = \"ns.example\" }\n" + web1, "10: zone.ns.a: must be the IP address"},
       {zone + web1 + "[limits]\nrate = 1\n", "15: limits.rate: unknown key"},
   };
   for (const auto& each : error_cases) {

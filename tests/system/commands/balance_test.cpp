@@ -3,6 +3,7 @@
 #include "runtime/net/free_ports.hpp"
 #include "tests/support/program.hpp"
 #include "tests/support/skewed_clock.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -284,6 +285,70 @@ TEST_F(Balance, OneBrokenHealthCheckerDoesNotEmptyTheZone) {
   std::ofstream{directory.path() + "/dead"};
   // The line continues with "2", or with "3" while the last report from b has not expired.
   EXPECT_TRUE(a->line_with("backend web1 is down: 2 of ")) << a->output();
+}
+
+/// A zone with several name servers, whose nodes have stored the cluster's settings.
+struct NameServers : Balance {
+  /// Starts the nodes a and b, and waits until both have stored the first committed view.
+  void start_both() {
+    for (const auto* name : {"a", "b"}) nodes[name] = start(name);
+    for (const auto* name : {"a", "b"})
+      ASSERT_TRUE(understudy::test::eventually([&] {
+        return std::filesystem::exists(directory.path() + "/" + name + "/cluster-view");
+      }));
+  }
+  void restart(const std::string& name) {
+    nodes.at(name)->signal(SIGTERM);
+    EXPECT_EQ(nodes.at(name)->wait(), 0) << nodes.at(name)->output();
+    nodes[name] = start(name);
+  }
+  /// Expects that `node` lists exactly the name servers `wanted`, each with its address.
+  void expect_servers(unsigned node, const std::map<std::string, std::string>& wanted) const {
+    std::map<std::string, std::string> found;
+    (void)understudy::test::eventually([&] {
+      found.clear();
+      std::istringstream names{dig({"+short", "example.test", "NS"}, node)};
+      for (std::string name; names >> name;)
+        std::istringstream{dig({"+short", name, "A"}, node)} >>
+            found[name.substr(0, name.find('.'))];
+      return found == wanted;
+    });
+    EXPECT_EQ(found, wanted) << "at node " << node;
+  }
+
+  std::map<std::string, std::unique_ptr<program>> nodes;
+};
+
+TEST_F(NameServers, KeepTheirPublicAddressesAfterARestart) {
+  write_config(2, 1, R"(ns = { a = "192.0.2.1", b = "192.0.2.2" })", fast_tcp, "0.0.0.0");
+  start_both();
+  for (const auto* name : {"a", "b"}) restart(name);
+  for (const unsigned node : {0u, 1u})
+    expect_servers(node, {{"ns-a", "192.0.2.1"}, {"ns-b", "192.0.2.2"}});
+}
+
+TEST_F(NameServers, ListEachOtherAfterARestartAndAfterAJoin) {
+  write_config(2, 1, "", fast_tcp);
+  start_both();
+  restart("a");
+  std::map<std::string, std::string> wanted{{"ns-a", "127.0.0.1"}, {"ns-b", "127.0.0.1"}};
+  expect_servers(0, wanted);
+  write_config(3, 1, "", fast_tcp);
+  const program joined{
+      balance,
+      {"run", "--config", file, "--node", "c", "--join", "127.0.0.1:" + std::to_string(ports[3])}};
+  wanted["ns-c"] = "127.0.0.1";
+  for (const unsigned node : {0u, 1u, 2u}) expect_servers(node, wanted);
+}
+
+TEST_F(NameServers, ReportAnEditedBackendThatIsNotInEffect) {
+  write_config(2, 1, "", fast_tcp);
+  start_both();
+  write_config(2, 2, "", fast_tcp);
+  restart("a");
+  EXPECT_TRUE(
+      nodes["a"]->line_with("differs in backend; if the file is newer, run `settings apply"))
+      << nodes["a"]->output();
 }
 
 }  // namespace

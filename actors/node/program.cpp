@@ -100,11 +100,14 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
                           const endpoint& address) {
   const auto settings = settings_of(*plan->config, definition.service);
   return {.name = "frontend " + definition.config_key,
-          .start = [node, definition, address, settings](caf::actor_system& system) {
-            auto started = definition.start(system, node, address, settings);
-            if (!started) throw std::runtime_error{started.error().text};
-            return *started;
-          }};
+          .start =
+              [node, definition, address, settings](caf::actor_system& system) {
+                auto started = definition.start(system, node, address, settings);
+                if (!started) throw std::runtime_error{started.error().text};
+                return *started;
+              },
+          .restart = restart::isolated,
+          .must_start = true};
 }
 
 child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
@@ -150,7 +153,9 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
         spec.children.push_back(frontend_child(node, plan, frontend, it->second));
   for (const auto& actor : application.actors)
     if (!actor.is_singleton())
-      spec.children.push_back({.name = actor.name, .start = start_with(actor.start, node)});
+      spec.children.push_back({.name = actor.name,
+                               .start = start_with(actor.start, node),
+                               .restart = restart::isolated});
   // A node that a test has configured without a file has nothing to announce.
   if (node->settings)
     spec.children.push_back(

@@ -2,6 +2,19 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/systems.hpp"
 
+#include <caf/sec.hpp>
+
+namespace understudy {
+namespace {
+
+/// Returns true if `reason` only wraps a text, such as that of an exception.
+bool has_only_text(const caf::error& reason) {
+  return reason == caf::sec::runtime_error && reason.context().match_elements<std::string>();
+}
+
+}  // namespace
+}  // namespace understudy
+
 #if UNDERSTUDY_CAF_1
 
 #include <caf/action.hpp>
@@ -85,7 +98,7 @@ void register_caf_types() {
 }
 
 std::string exit_reason_text(caf::actor_system&, const caf::error& reason) {
-  return caf::to_string(reason);
+  return has_only_text(reason) ? reason.context().get_as<std::string>(0) : caf::to_string(reason);
 }
 
 stepped_system::stepped_system() {
@@ -210,7 +223,7 @@ void handle_now(caf::execution_unit* unit, const caf::actor& receiver, Message m
 void register_caf_types() {}
 
 std::string exit_reason_text(caf::actor_system& system, const caf::error& reason) {
-  return system.render(reason);
+  return has_only_text(reason) ? reason.context().get_as<std::string>(0) : system.render(reason);
 }
 
 stepped_system::stepped_system()

@@ -7,7 +7,8 @@ namespace understudy::supervision {
 bool should_restart(restart kind, bool clean_exit) {
   switch (kind) {
     case restart::permanent:
-    case restart::managed: return true;
+    case restart::managed:
+    case restart::isolated: return true;
     case restart::transient: return !clean_exit;
     case restart::temporary: return false;
   }

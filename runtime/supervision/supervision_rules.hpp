@@ -25,6 +25,10 @@ enum class restart : unsigned char {
   /// Always restart the child. A clean exit is a request for an immediate restart, and does not
   /// count as a failure.
   managed,
+  /// Always restart the child, and never give up. Its failures do not count toward the policy's
+  /// limit, so they affect no other actor. For the application's code, which may fail on every
+  /// request. Requires the strategy one_for_one.
+  isolated,
 };
 
 /// Determines which siblings are restarted together with a failed child.

@@ -1,5 +1,7 @@
 #include "runtime/supervision/supervisor.hpp"
 
+#include "runtime/service/execute.hpp"
+
 #include <caf/actor_system.hpp>
 #include <caf/exit_reason.hpp>
 #include <caf/sec.hpp>
@@ -11,6 +13,9 @@
 namespace understudy {
 
 namespace {
+
+/// One or two failures in a row may come from a single bad request and its retry.
+constexpr std::size_t crash_loop_failures = 3;
 
 bool is_clean_exit(const caf::error& reason) {
   return !reason || reason == caf::exit_reason::user_shutdown;
@@ -152,19 +157,35 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   entry.state = phase::waiting;
   registry_->record_failure(entry.spec.name, exit_reason_text(system(), reason));
-  if (reason == permanent_failure_code) {
+  const bool may_escalate = !is_isolated(entry);
+  if (may_escalate && reason == permanent_failure_code) {
     const auto& text = reason.context().get_as<std::string>(0);
     node().ports.log->write(severity::event, text);
     return stop_all(make_error(caf::sec::runtime_error, text));
   }
-  if (!window_.record_restart(now())) return escalate(index, reason);
+  if (may_escalate && !window_.record_restart(now())) return escalate(index, reason);
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());
   log_restart(entry, reason, attempt, delay);
+  if (!may_escalate && attempt >= crash_loop_failures) report_crash_loop(entry, reason, delay);
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else
     restart_group(supervision::first_affected(strategy_, index), delay);
+}
+
+bool supervisor::is_isolated(const child& entry) const {
+  return entry.spec.restart == restart::isolated &&
+         (!entry.spec.must_start || registry_->start_count(entry.spec.name) > 0);
+}
+
+/// The notice expires when the child has run long enough to end its streak of failures.
+void supervisor::report_crash_loop(const child& entry, const caf::error& reason, duration delay) {
+  node().notices->replace(name_ + "/" + entry.spec.name,
+                          {{.reason = entry.spec.name + " on " + node().name + " keeps failing: " +
+                                      cut_rejection_text(exit_reason_text(system(), reason)),
+                            .next_step = "remove the cause; the node keeps restarting the actor",
+                            .expires_at = now() + delay + policy_.window}});
 }
 
 void supervisor::restart_one(std::size_t index, duration delay) {

@@ -11,7 +11,8 @@
 /// - A down message restarts the child after a backoff, according to the restart type and the
 ///   strategy. A factory that throws or returns no actor counts as a failed child. If the restarts
 ///   exceed the policy's limit, the supervisor terminates with an error, which escalates the
-///   failure to the parent.
+///   failure to the parent. An isolated child never causes that. While such a child keeps failing,
+///   the supervisor posts a notice, so that the cluster's verdict names the child and its error.
 ///
 /// Invariants: each child has at most one running actor. A child is restarted only after the
 /// previous actor has terminated and thereby released the resources that it held. Stale and
@@ -45,6 +46,9 @@ struct child_spec {
   /// How long the supervisor waits for the child actor to exit after the graceful shutdown request
   /// (user_shutdown). The supervisor then kills the child.
   duration drain_timeout = std::chrono::seconds{5};
+  /// If true, a factory that has never succeeded escalates, even if the child is isolated. A node
+  /// that cannot open a client port thus exits with the error.
+  bool must_start = false;
 };
 
 struct supervisor_spec {
@@ -114,6 +118,8 @@ class supervisor : public node_actor {
   void on_down(const caf::down_msg& down);
   void on_child_ended(std::size_t index, const caf::error& reason);
   void on_child_failed(std::size_t index, const caf::error& reason);
+  bool is_isolated(const child& entry) const;
+  void report_crash_loop(const child& entry, const caf::error& reason, duration delay);
   void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
   // Stopping children.

@@ -85,7 +85,8 @@ class actor_host;
 /// `void on(M::Reader)`, `void on(M::Reader, Reply::Builder)` or `void on(M::Reader,
 /// responder<Reply>)`. Requests arrive at most once and in any order. If a handler throws
 /// `rejected`, the request is rejected. Any other exception is an internal error with an unknown
-/// outcome. It terminates the actor, and the node then starts a new object.
+/// outcome. It terminates the actor, and the node starts a new object after a backoff of at most
+/// 5 s. An exception in the constructor, in start() or in a callback has the same effect.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class are available from start() on, but not in the constructor.

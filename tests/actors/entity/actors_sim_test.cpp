@@ -186,6 +186,62 @@ TEST_F(PlainActor, ReportsEachKindOfFailure) {
   EXPECT_TRUE(ping("c").rejected());
 }
 
+/// Returns the notices of `node`, one on each line.
+std::string notices_of(courier_cluster& cluster, const char* node) {
+  const auto& context = *cluster.node(node).context();
+  std::string text;
+  for (const auto& each : context.notices->all(context.ports.clock->now()))
+    text += each.reason + "\n";
+  return text;
+}
+
+TEST_F(PlainActor, FailsOnEveryRequestWithoutAffectingItsNode) {
+  for (int i = 0; i < 120; ++i) {
+    (void)ping("c", 666);
+    cluster_.advance(500ms);
+  }
+  EXPECT_FALSE(cluster_.has_logged("gives up"));
+  EXPECT_TRUE(add_one(cluster_, "c").wait().done());
+  EXPECT_EQ(notices_of(cluster_, "c"), "greeter on c keeps failing: broken\n");
+  cluster_.advance(5s);
+  EXPECT_TRUE(ping("c").done());
+  cluster_.advance(10s);
+  EXPECT_EQ(notices_of(cluster_, "c"), "");
+}
+
+/// Needs an outside database, in its constructor or in start().
+struct importer : us::actor {
+  using requests = us::list<Count>;
+  importer(const bool* is_database_up, bool connects_early) : is_up(is_database_up) {
+    if (connects_early) start();
+  }
+  void start() final {
+    if (!*is_up) throw std::runtime_error{"the database is down"};
+  }
+  void on(Count::Reader, Receipt::Builder) {}
+
+  const bool* is_up;
+};
+
+TEST(PlainActorThatCannotStart, StartsOnceItCanWhileTheServicesServe) {
+  for (const bool connects_early : {false, true}) {
+    bool is_up = false;
+    courier_cluster cluster{
+        {}, [&] {
+          auto application = courier_app();
+          application.actors = {us::on_each_node<importer>("importer", &is_up, connects_early)};
+          return application;
+        }};
+    cluster.advance(60s);
+    ASSERT_TRUE(cluster.node("a").running());
+    EXPECT_TRUE(add_one(cluster, "a").wait().done());
+    EXPECT_EQ(notices_of(cluster, "a"), "importer on a keeps failing: the database is down\n");
+    is_up = true;
+    cluster.advance(5s);
+    EXPECT_TRUE(cluster.client_at("b").call<Count>(us::ref<importer>{"a"}).wait().done());
+  }
+}
+
 struct clerk : us::actor {
   using requests = us::list<Count>;
 

@@ -62,6 +62,19 @@ struct SyncStatus {
   # True if no replica has new entries. The sender then sends heartbeats less often.
   reserveExhausted @20 :Bool;
   # True if the sender's disk has no room even for entries that free space.
+  outdated @24 :Bool;
+  # True if the sender has been out of touch, and starts no work of its own until it has caught up.
+  timeMillis @25 :Int64;
+  # A time that the sender's clock has reached, in milliseconds since 1970. The two vectors cover
+  # all requests that the sender has executed before this time.
+  horizons @26 :List(Horizon);
+
+  struct Horizon {
+    # Which renewals of another replica the sender may lack. See crdt::peer_horizon.
+    node @0 :UInt64;
+    synchronizedMillis @1 :Int64;
+    sharedUntilMillis @2 :Int64;
+  }
 }
 
 struct EntryBatches {        # Carries entries that the receiver lacks.

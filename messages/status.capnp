@@ -241,6 +241,9 @@ struct ServiceStatus {
   idempotencyBytes @36 :UInt64 $Json.name("idempotency_bytes");
   idempotencyOldestMillis @37 :UInt64 $Json.name("idempotency_oldest_ms");
   # The memory of the idempotency keys, and the age of the oldest key. 0 if there is no key.
+  outdated @38 :Bool;
+  # With several writers, true if the replica has been out of touch, and starts no task, timer or
+  # effect until it has caught up.
 
   struct Member {
     name @0 :Text;

@@ -1,5 +1,6 @@
 #include "actors/entity/outbox_client.hpp"
 
+#include "actors/multi_writer/requests/request_executor.hpp"
 #include "runtime/mutants.hpp"
 
 #include <memory>
@@ -46,7 +47,8 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
           // A scan is expected to fail while the local replica starts.
           if (is_scan ? result.reason == message::Reason::FAILED ||
                             result.reason == message::Reason::INTERNAL_ERROR
-                      : result.reason != message::Reason::STOPPING)
+                      : result.reason != message::Reason::STOPPING &&
+                            result.code != multi_writer::outdated_replica_code)
             report_blocked(group + ": " + result.text, {}, kind);
           return on_reply(nullptr);
         }

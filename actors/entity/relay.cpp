@@ -553,13 +553,14 @@ class relay final : public node_actor {
     pacer_.wake_at(now());
   }
 
-  /// A replica that is catching up, or whose disk is full, does not learn of new work.
+  /// A replica that is catching up, or whose disk is full, does not learn of new work. An outdated
+  /// replica would reject the steps.
   void on_replica_status(message::ServiceStatus::Reader reported, const understudy::sender& from) {
     if (reported.getPartition() >= owner_.partitions) return;
     const bool has_role =
         reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
-    partitions_[reported.getPartition()].replicas[from.node] = {has_role &&
-                                                                !reported.getDiskFull()};
+    partitions_[reported.getPartition()].replicas[from.node] = {
+        has_role && !reported.getDiskFull() && !reported.getOutdated()};
     pacer_.wake_at(now());
   }
 

@@ -3,9 +3,10 @@
 /// outboxes, fires timers, and starts effects (effect_runner.hpp).
 ///
 /// Every node runs a relay for each service with entities. A relay works on the partitions that its
-/// node leads. With leader-leader and leaderless replication, the first serving replica takes
-/// that part. This choice only avoids wasted work: the relay keeps no durable state, and every step
-/// is an OutboxRequest that is safe to repeat and safe to send from a deposed leader.
+/// node leads. With leader-leader and leaderless replication, the first replica that serves
+/// and is not outdated (multi_writer/replication/work_gate.hpp) takes that part. This choice only
+/// avoids wasted work: the relay keeps no durable state, and every step is an OutboxRequest that is
+/// safe to repeat and safe to send from a deposed leader.
 ///
 /// A channel has at most one batch in flight, so messages stay in order:
 ///

@@ -59,7 +59,8 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
       provider(core.self_, core.group_, *data, compactor),
       fetcher(core.self_, core.group_, *data, backlog,
               std::bind_front(&replica_core::on_merge_ended, &core)),
-      executor(core.self_.node(), core.group_, *data, backlog),
+      executor(core.self_.node(), core.group_, *data, backlog,
+               [this] { return replication.may_start_work(); }),
       lost_writes(core.self_, core.group_, *data, replication.peers()),
       move(core.self_, core.group_, *data, replication.peers(), lost_writes),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
@@ -411,8 +412,8 @@ executed_batch replica_core::execute(request_slice& slice, const execute_options
 }
 
 bool replica_core::run_periodic_task(const service::periodic_task& task) {
-  if (is_merging()) return false;
-  const bool has_more = open_->executor.run_periodic_task(task, replication().peers().horizons());
+  if (is_merging() || !replication().may_start_work()) return false;
+  const bool has_more = open_->executor.run_periodic_task(task, replication().horizons().all());
   if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
   return has_more;
 }
@@ -487,6 +488,7 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   }
   if (!open_) return;
   fill_state(status, self_.node(), *open_->data, open_->replication.peers());
+  status.setOutdated(open_->replication.is_outdated());
   status.setIncomplete(!open_->data->log().is_initialized());
   if (role() != replica_role::replica || is_switching_in()) {
     status.setRole(role() == replica_role::retiring ? message::Role::RETIRING

@@ -96,7 +96,7 @@ class replica_core {
   /// Executes a slice of a batch. The new entries are logged and replicated after the messages
   /// that are now in the actor's mailbox (group commit).
   executed_batch execute(request_slice& slice, const execute_options& options);
-  /// See request_executor::run_periodic_task().
+  /// See request_executor::run_periodic_task(). Skips the run while the work_gate is closed.
   bool run_periodic_task(const service::periodic_task& task);
   /// Leaves quiescence, because a client is active.
   void record_activity();

@@ -48,6 +48,7 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
   summary.setCaughtUp(summary.getCaughtUp() && status.getCaughtUp());
+  summary.setOutdated(summary.getOutdated() || status.getOutdated());
   summary.setCannotCommit(summary.getCannotCommit() || status.getCannotCommit());
   summary.setQuorumLost(summary.getQuorumLost() || status.getQuorumLost());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());

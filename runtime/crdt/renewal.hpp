@@ -37,10 +37,11 @@ renewal decode_renewal(std::string_view bytes);
 /// Bounds the renewals of one peer that this replica may still lack. The times are milliseconds
 /// since 1970.
 struct peer_horizon {
-  /// This replica has every renewal that the peer made before this time.
+  /// This replica has every renewal that the peer made before this time, by the peer's clock.
   std::int64_t synchronized_ms = 0;
-  /// The peer has been silent since this time, and so is unlikely to have newer versions to renew.
-  std::int64_t last_contact_ms = 0;
+  /// The peer has no version with a later timestamp from this replica's records, because no replica
+  /// has reached the peer since.
+  std::int64_t shared_until_ms = 0;
 };
 
 }  // namespace understudy::crdt

@@ -15,7 +15,7 @@ namespace {
 
 // A deadline is an expiry time in which the maximum, instead of 0, means never.
 constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
-/// Bounds the memory that expired records occupy while a node is unreachable.
+/// Bounds the memory that expired counters occupy while a node is unreachable.
 constexpr std::int64_t await_peers_ms_max = 60 * 60 * 1000;
 
 std::int64_t to_deadline(std::int64_t expires_at_ms) {
@@ -175,9 +175,12 @@ bool single_value_record::is_awaiting_increments() const {
 }
 
 bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> peers) const {
-  if (!winner_ || !is_expired() || deadline_ms_ <= now_ms_ - await_peers_ms_max) return false;
+  if (is_deleted_ || !is_expired()) return false;
+  auto created_ms = never;
+  for (const auto& each : versions_) created_ms = std::min(created_ms, each.timestamp.ms());
+  for (const auto& each : renewals_) created_ms = std::min(created_ms, each.alive_at_ms);
   return std::ranges::any_of(peers, [&](const peer_horizon& peer) {
-    return peer.synchronized_ms < deadline_ms_ && winner_->timestamp.ms() <= peer.last_contact_ms;
+    return peer.synchronized_ms < deadline_ms_ && created_ms <= peer.shared_until_ms;
   });
 }
 

@@ -53,9 +53,8 @@ class single_value_record {
   /// would survive the erase and never expire. The wait ends when the renewals are causally stable,
   /// and at the latest an hour after the expiry.
   bool is_awaiting_increments() const;
-  /// Returns true if the record is an expired value that must not be erased yet, because one of
-  /// `peers` may have renewed the value in time. The wait ends at the latest an hour after the
-  /// expiry.
+  /// Returns true if the record has expired but must not be erased yet, because one of `peers` may
+  /// have renewed it in time.
   bool is_awaiting_renewals(std::span<const peer_horizon> peers) const;
 
   /// Returns the encoded cell_delta for a handler's edit of the record, if the edit only increments

@@ -75,15 +75,24 @@ progress_mark anti_entropy::send_progress() const {
   return std::nullopt;
 }
 
+bool anti_entropy::may_start_work() {
+  announce(outdated_, !gate_.check());
+  return !outdated_;
+}
+
 // -- Heartbeats
 
 void anti_entropy::tick() {
   causal_buffer_.expire();
   announce(backlogged_, backlog_.is_refusing());
+  (void)may_start_work();
+  horizons_.tick();
   record_heartbeat();
   if (const bool idle = can_quiesce(); std::exchange(quiescent_, idle) != idle)
     status_changed_heartbeat_ = history_.number();
   peers_.set_quiescent(quiescent_);
+  gate_.expect_next_check(quiescent_ ? peers_.quiescent_interval()
+                                     : self_.node().timing.leader_heartbeat);
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
     if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);
@@ -103,7 +112,7 @@ void anti_entropy::record_heartbeat() {
 
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
-  if (group_.assignment.step == move_step::switching) return false;
+  if (group_.assignment.step == move_step::switching || outdated_) return false;
   const auto& applied = store_.records().applied();
   const auto& newest = history_.newest_first().front();
   if (newest.last_index != store_.log().last_index() || newest.durable_vector != applied)
@@ -173,6 +182,8 @@ void anti_entropy::send_status(channel& to) {
     status.setInitialized(log.reports_initialized());
     status.setServing(serving_);
     status.setQuiescent(quiescent_);
+    status.setOutdated(outdated_);
+    horizons_.fill_status(status, remote.id);
     status.setBacklogged(backlogged_);
     status.setDiskFull(log.is_full());
     status.setReserveExhausted(!store_.has_room(delete_reserve_bytes));
@@ -183,8 +194,9 @@ void anti_entropy::send_status(channel& to) {
     status.setAckRequested(!remote.vector_known_since || remote.acked_round < round_ ||
                            remote.acked_heartbeat < status_changed_heartbeat_);
   };
-  (void)self_.send_frame<message::SyncStatus>({remote.id, self_.key()}, {}, fill,
-                                              26 + (durable.size() + unsynced.size()) / 8);
+  (void)self_.send_frame<message::SyncStatus>(
+      {remote.id, self_.key()}, {}, fill,
+      28 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8);
 }
 
 void anti_entropy::handle_status(message::SyncStatus::Reader status, const sender& from) {

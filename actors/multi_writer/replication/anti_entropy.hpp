@@ -18,6 +18,8 @@
 
 #include "actors/multi_writer/replication/causal_buffer.hpp"
 #include "actors/multi_writer/replication/entry_sender.hpp"
+#include "actors/multi_writer/replication/renewal_horizons.hpp"
+#include "actors/multi_writer/replication/work_gate.hpp"
 #include "actors/replica/log_backlog.hpp"
 
 #include <deque>
@@ -39,6 +41,12 @@ class anti_entropy {
   progress_mark send_progress() const;
   /// Returns true if peers may fetch a snapshot of this replica.
   bool may_provide_snapshots() const;
+  /// Returns true if this replica may start a task, a timer, an effect or a delivery now, and tells
+  /// the peers about a change. See work_gate.hpp.
+  bool may_start_work();
+  /// Returns true if the latest call of may_start_work() has returned false.
+  bool is_outdated() const { return outdated_; }
+  const renewal_horizons& horizons() const { return horizons_; }
 
   // -- Events
   /// Starts the next heartbeat, and repeats whatever the peers have not acknowledged.
@@ -114,12 +122,15 @@ class anti_entropy {
   log_backlog& backlog_;
   heartbeat_history history_;
   peer_table peers_;
+  work_gate gate_{self_.node(), store_, peers_, history_};
+  renewal_horizons horizons_{self_.node(), store_, peers_};
   std::deque<channel> channels_;  ///< In the order of peer_table::all().
   causal_buffer causal_buffer_;
   crdt::version_vector stable_vector_;
   time_point next_view_request_at_{};
   bool serving_ = false;
   bool backlogged_ = false;  ///< See SyncStatus.backlogged.
+  bool outdated_ = true;     ///< See SyncStatus.outdated.
   bool quiescent_ = false;
   std::uint64_t status_changed_heartbeat_ = 0;  ///< The first heartbeat with the current status.
   std::uint64_t last_active_heartbeat_ = 0;

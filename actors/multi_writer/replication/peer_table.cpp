@@ -14,6 +14,14 @@ namespace {
 /// missing entries from its log.
 constexpr int offer_delay_heartbeats = 25;
 
+void read_horizons(message::SyncStatus::Reader status, horizon_report& into) {
+  into.time_ms = status.getTimeMillis();
+  into.of_peers.clear();
+  for (const auto each : status.getHorizons())
+    into.of_peers.push_back(
+        {node_id{each.getNode()}, {each.getSynchronizedMillis(), each.getSharedUntilMillis()}});
+}
+
 }  // namespace
 
 peer_table::peer_table(const node_context& node, const group& replica_group,
@@ -63,6 +71,7 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   if (status.getAssignmentVersion() < remote.assignment_version) return false;
   remote.assignment_version = status.getAssignmentVersion();
   remote.replicas_hash = status.getReplicasHash();
+  if (!is_reachable(remote)) remote.acked_at = now();
   remote.last_contact = now();
   // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
   if (status.getBaseHeartbeat() > remote.heartbeat)
@@ -80,6 +89,7 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   update_flags(remote, status);
   update_acks(remote, status);
   update_times(remote);
+  read_horizons(status, remote.horizons);
   return true;
 }
 
@@ -108,6 +118,7 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   remote.disk_full = status.getDiskFull();
   remote.reserve_exhausted = status.getReserveExhausted();
   remote.quiescent = status.getQuiescent();
+  remote.outdated = status.getOutdated();
   if (!status.getOffersSnapshot())
     remote.snapshot_offered_at.reset();
   else if (!remote.snapshot_offered_at)
@@ -124,6 +135,7 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   const bool knows_incarnation = status.getAckedIncarnation() == incarnation_;
   const bool knows_vector = knows_incarnation && status.getAckedHeartbeat() > 0;
   remote.reports_rollback = knows_incarnation && status.getRollbackDetected();
+  if (knows_vector && status.getAckedHeartbeat() > remote.acked_heartbeat) remote.acked_at = now();
   remote.acked_heartbeat =
       knows_vector ? std::max(remote.acked_heartbeat, status.getAckedHeartbeat()) : 0;
   if (!knows_incarnation) return;
@@ -179,6 +191,16 @@ bool peer_table::is_reachable(const peer_state& remote) const {
           (quiescent_ || is_recent(quiescence_changed_at_)));
 }
 
+/// Each of the two replicas may be quiescent.
+duration peer_table::answer_timeout() const {
+  return contact_timeout(node_.timing) + 2 * quiescent_interval();
+}
+
+bool peer_table::is_in_touch(const peer_state& remote) const {
+  return is_reachable(remote) && remote.vector_known_since &&
+         now() - remote.acked_at <= answer_timeout();
+}
+
 bool peer_table::is_current(const peer_state& remote) const {
   return (remote.assignment_version == group_.assignment.version &&
           remote.replicas_hash == replicas_hash_) ||
@@ -201,7 +223,7 @@ bool peer_table::is_first_reachable() const {
   return std::none_of(peers_.begin(), peers_.begin() + position, [this](const peer_state& each) {
     const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
     const bool is_busy = busy_at != time_point{} && is_recent(busy_at);
-    return (is_reachable(each) || is_busy) && each.initialized;
+    return (is_reachable(each) || is_busy) && each.initialized && !each.outdated;
   });
 }
 
@@ -276,18 +298,6 @@ log_index peer_table::majority_index() const {
          on_majority(log.directory().at(majority_index_.next()).last_dot()))
     majority_index_ = majority_index_.next();
   return majority_index_;
-}
-
-std::vector<crdt::peer_horizon> peer_table::horizons() const {
-  const auto to_ms = [this, now_ms = node_.cluster_time_ms()](time_point when) {
-    return now_ms - std::chrono::duration_cast<std::chrono::milliseconds>(now() - when).count();
-  };
-  std::vector<crdt::peer_horizon> all;
-  for (const auto& each : peers_)
-    if (each.role != replica_role::joining)
-      all.push_back({each.caught_up_at == time_point{} ? 0 : to_ms(each.caught_up_at),
-                     to_ms(is_reachable(each) ? now() : std::max(each.last_contact, opened_at_))});
-  return all;
 }
 
 std::optional<time_point> peer_table::synchronized_at() const {

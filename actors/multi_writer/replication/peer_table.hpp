@@ -20,6 +20,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "messages/multi_writer.capnp.h"
@@ -29,11 +30,19 @@ namespace understudy::multi_writer {
 /// Returns how long a peer that is not quiescent counts as reachable after its latest message.
 duration contact_timeout(const timing& intervals);
 
+/// What a peer's status says about time and renewals. See renewal_horizons.hpp.
+struct horizon_report {
+  std::int64_t time_ms = 0;  ///< See SyncStatus.timeMillis.
+  std::vector<std::pair<node_id, crdt::peer_horizon>> of_peers = {};
+};
+
 struct peer_state {
   node_id id;
   replica_role role = replica_role::replica;  ///< According to the local assignment.
   std::uint64_t incarnation = 0;              ///< 0 until the first status arrives.
   time_point last_contact{};
+  /// When the peer last acknowledged a new heartbeat, or became reachable.
+  time_point acked_at{};
   crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
   std::uint64_t assignment_version = 0;  ///< The assignment that the peer follows.
   std::uint64_t replicas_hash = 0;
@@ -49,6 +58,7 @@ struct peer_state {
   bool disk_full = false;
   bool reserve_exhausted = false;
   bool quiescent = false;
+  bool outdated = false;          ///< True while the peer's work_gate is closed.
   bool rolled_back = false;       ///< True if the peer lacks entries of `previous_vector`.
   bool reports_rollback = false;  ///< True if the peer says the same about the local replica.
 
@@ -69,6 +79,7 @@ struct peer_state {
   time_point caught_up_at{};      ///< The local replica has all entries that the peer had then.
   time_point replicated_until{};  ///< The peer has all entries that the local replica had then.
   std::optional<time_point> snapshot_offered_at = {};
+  horizon_report horizons = {};
 };
 
 class peer_table {
@@ -98,14 +109,20 @@ class peer_table {
   /// Returns the heartbeat interval of quiescent replicas.
   duration quiescent_interval() const;
 
+  /// Returns how long a working peer may take to acknowledge a heartbeat or to supply an entry.
+  duration answer_timeout() const;
+
   bool is_reachable(const peer_state& remote) const;
+  /// Returns true if the peer is reachable and also hears this replica. Over a one-way link, a
+  /// reachable peer neither receives nor sends entries.
+  bool is_in_touch(const peer_state& remote) const;
   /// Returns true if the peer follows the same assignment as the local replica.
   bool is_current(const peer_state& remote) const;
   /// Returns true if the peer is reachable, initialized and current, so that its entries count.
   bool is_trusted(const peer_state& remote) const;
   /// Returns true if a reachable peer creates the entries of `origin`.
   bool is_reachable_origin(crdt::origin_id origin) const;
-  /// Returns true if no reachable, initialized replica precedes this node in group::replicas(). A
+  /// Returns true if no reachable replica that may work precedes this node in group::replicas(). A
   /// replica that is busy with one handler counts as reachable, so that a periodic task that never
   /// returns does not freeze one replica after another.
   bool is_first_reachable() const;
@@ -138,8 +155,6 @@ class peer_table {
   log_index majority_index() const;
   /// See replication_progress::synchronized_at.
   std::optional<time_point> synchronized_at() const;
-  /// Returns for each peer up to which time this replica has the peer's renewals.
-  std::vector<crdt::peer_horizon> horizons() const;
   /// Returns the progress of the other replicas.
   std::vector<peer_progress> progress() const;
 

@@ -57,6 +57,20 @@ bool is_repeatable(const tracking_view& view, const message::Request::Reader& re
          (!request.getCacheReply() || mutant(bug::pipelined_read_not_logged));
 }
 
+/// Returns true if `request` is a step with which a relay starts work, as opposed to the steps that
+/// record the outcome of work, and to an operator's commands.
+bool starts_work(const message::Request::Reader& request) {
+  if (request.getType() != capnp::typeId<message::OutboxRequest>()) return false;
+  const auto step = request.getBody().getAs<message::OutboxRequest>();
+  return step.isFireTimers() || step.isFetchEffects() || step.isFetchMessages() || step.isDeliver();
+}
+
+rejection outdated_rejection(const node_context& node) {
+  return {message::Reason::UNREACHABLE,
+          "the replica on " + node.name + " has been out of touch, and is catching up",
+          outdated_replica_code};
+}
+
 /// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
 /// A write with the acknowledgement level `async` needs only the local disk.
 std::optional<rejection> check_replicas_room(const node_context& node, const group& replica_group,
@@ -259,6 +273,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   view.reset();
   if (auto refusal = reject_for_marker(batch.marker_reason, request))
     return reject(reply, std::move(*refusal));
+  if (starts_work(request) && !may_start_work_()) return reject(reply, outdated_rejection(node_));
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = handler_times_.run([&] {
     return execute_within_memory(group_.service, request, view, node_,

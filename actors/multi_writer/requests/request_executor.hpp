@@ -16,6 +16,7 @@
 #include "runtime/service/execute.hpp"
 #include "runtime/telemetry/handler_timer.hpp"
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -41,6 +42,9 @@ struct execute_options {
 /// The rejection text for a SubmitBatch.minVector that cannot be decoded.
 inline constexpr const char* malformed_vector_text = "the client's version vector is malformed";
 
+/// The code with which a replica rejects a relay's step while its work_gate is closed.
+inline constexpr const char* outdated_replica_code = "outdated_replica";
+
 /// Returns the time at which a replica gives up on `batch`, shortly before the client's timeout.
 /// `bytes` is the size of the batch's frame.
 time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader batch,
@@ -52,9 +56,15 @@ rejection disk_full_rejection(std::string_view disks, bool deletes_work);
 
 class request_executor {
  public:
+  /// While `may_start_work` returns false, the executor rejects the steps with which a relay starts
+  /// timers, effects and deliveries (replication/work_gate.hpp).
   request_executor(const node_context& node, const group& replica_group, store& local_store,
-                   const log_backlog& backlog)
-      : node_(node), group_(replica_group), store_(local_store), backlog_(backlog) {}
+                   const log_backlog& backlog, std::function<bool()> may_start_work)
+      : node_(node),
+        group_(replica_group),
+        store_(local_store),
+        backlog_(backlog),
+        may_start_work_(std::move(may_start_work)) {}
 
   /// Executes the requests of `slice` in order. `stable` is omitted from the session token, because
   /// all replicas have these entries. Throws kj::Exception if the batch itself is malformed.
@@ -91,6 +101,7 @@ class request_executor {
   const group& group_;
   store& store_;
   const log_backlog& backlog_;
+  std::function<bool()> may_start_work_;
   handler_timer handler_times_{node_, group_.service.name()};
   std::string body_;         ///< A copy of the current request's body. Reused.
   std::int64_t now_ms_ = 0;  ///< The time that handlers see.

@@ -14,6 +14,9 @@ using namespace std::chrono_literals;
 
 class ExpiryMerging : public testing::Test {
  protected:
+  explicit ExpiryMerging(std::size_t nodes = 2)
+      : cluster_{leaders(nodes, test_seed()), kv::make_service} {}
+
   using words = std::vector<std::string>;
   struct watched_key {
     std::string key;
@@ -58,7 +61,7 @@ class ExpiryMerging : public testing::Test {
     return count;
   }
 
-  simulated_cluster cluster_{leaders(2, test_seed()), kv::make_service};
+  simulated_cluster cluster_;
 
  private:
   static capnp::Data::Reader bytes_of_word(const std::string& word) {
@@ -86,8 +89,8 @@ TEST_F(ExpiryMerging, IncrementEndsWithTheRecordThatItWasAddedTo) {
   partition();
   ASSERT_EQ(run("b", {"INCR", "w"}), "2");
   cluster_.node("b").crash();
+  ASSERT_EQ(run("a", {"DEL", "w"}), "1");
   cluster_.advance(5s);
-  ASSERT_EQ(run("a", {"DBSIZE"}), "0") << "the sweep has erased the key";
   cluster_.node("b").start();
   expect_after_heal({"DBSIZE"}, "0");
 }
@@ -168,6 +171,74 @@ TEST_F(ExpiryMerging, SweepSparesOnlyTheKeysThatAnUnreachableNodeMayHaveRenewed)
   EXPECT_EQ(run("a", {"DBSIZE"}), "2");
   expect_after_heal({"GET", "renewed"}, "in");
   expect_after_heal({"DBSIZE"}, "1");
+}
+
+/// Node a, which runs the sweep, has a value and a counter that expire in 20 s.
+class RenewalAtAPeer : public ExpiryMerging {
+ protected:
+  RenewalAtAPeer() : ExpiryMerging(3) {}
+
+  void create_keys() {
+    ASSERT_EQ(run("a", {"SET", "value", "in", "EX", "20"}), "OK");
+    ASSERT_EQ(run("a", {"INCR", "counter"}), "1");
+    ASSERT_EQ(run("a", {"EXPIRE", "counter", "20"}), "1");
+    cluster_.advance(3s);
+  }
+  void renew_at_b() {
+    cluster_.advance(1s);
+    ASSERT_EQ(run("b", {"PERSIST", "value"}), "1");
+    ASSERT_EQ(run("b", {"EXPIRE", "counter", "86400"}), "1");
+  }
+  void let_two_hours_pass() {
+    for (const auto& node : cluster_.nodes()) cluster_.node(node).clock().jump(2h);
+    cluster_.advance(15s);
+  }
+  void expect_renewed() {
+    expect_after_heal({"GET", "value"}, "in");
+    expect_after_heal({"GET", "counter"}, "1");
+  }
+};
+
+TEST_F(RenewalAtAPeer, SurvivesTheReturnOfAStoppedNode) {
+  create_keys();
+  cluster_.node("a").crash();
+  renew_at_b();
+  for (int i = 0; i < 100; ++i) run("b", {"SET", "other", std::string(50'000, 'x')});
+  let_two_hours_pass();
+  cluster_.node("a").start();
+  ASSERT_TRUE(all_lead(cluster_));
+  expect_renewed();
+}
+
+TEST_F(RenewalAtAPeer, SurvivesALongNetworkPartition) {
+  create_keys();
+  cluster_.network().isolate({"b"});
+  renew_at_b();
+  let_two_hours_pass();
+  expect_renewed();
+}
+
+TEST_F(RenewalAtAPeer, SurvivesIfThePeerHasReceivedTheKeyThroughAThirdNode) {
+  cluster_.network().split({"a"}, {"b"});
+  cluster_.advance(5s);
+  ASSERT_EQ(run("a", {"SET", "brief", "in", "PX", "100"}), "OK");
+  create_keys();
+  cluster_.advance(5s);
+  EXPECT_EQ(run("a", {"DBSIZE"}), "2") << "the sweep does not wait for the direct link";
+  cluster_.network().isolate({"b"});
+  renew_at_b();
+  let_two_hours_pass();
+  expect_renewed();
+}
+
+TEST_F(ExpiryMerging, SweepErasesNewKeysWhileAPeerDoesNotHearTheNode) {
+  ASSERT_EQ(run("b", {"SET", "old", "in"}), "OK");
+  cluster_.network().cut("a", "b");
+  cluster_.advance(5s);
+  ASSERT_EQ(run("b", {"SET", "undelivered", "in"}), "OK");
+  ASSERT_EQ(run("a", {"SET", "newer", "in", "EX", "1"}), "OK");
+  cluster_.advance(5s);
+  EXPECT_EQ(run("a", {"DBSIZE"}), "1");
 }
 
 TEST_F(ExpiryMerging, OnlyTheOverwrittenValueIsListedAsLost) {

@@ -212,11 +212,11 @@ TEST_F(Expiry, RenewalSurvivesAConcurrentSweep) {
   EXPECT_EQ(merged(), "book for 890");
 }
 
-TEST_F(Expiry, SweepWaitsForRenewalsAtMostAnHour) {
+TEST_F(Expiry, SweepWaitsForRenewalsForAsLongAsThePeerIsSilent) {
   run(0, [](auto& key) { key.set("book", 10); });
-  now_ms_ += 10 + 60 * 60 * 1000;
+  now_ms_ += 30 * 24 * 3'600'000LL;
   run(0, sweep_while_cut_off);
-  EXPECT_EQ(stores_[0].size(), 0u);
+  EXPECT_EQ(stores_[0].size(), 1u);
 }
 
 TEST_F(Expiry, RenewalDoesNotUndoAConcurrentDelete) {

@@ -74,26 +74,59 @@ std::string check_entry_name(const loss_list& list, const std::string& name) {
   return fmt::format("the entry {} is ambiguous: use one of {}", name, fmt::join(matches, ", "));
 }
 
-bool should_replay(const listed_loss& entry, const losses_options& options) {
-  if (!is_selected(entry, options)) return false;
-  if (entry.record.kind != loss_kind::ACKNOWLEDGED || entry.record.body.empty()) return false;
-  if (entry.is_copy() && !options.include_copies) return false;
-  switch (entry.state) {
-    case loss_state::LOST:
-    case loss_state::REPLAY_REJECTED: return true;
-    case loss_state::WITHOUT_EFFECT:
-    case loss_state::UNCERTAIN: return options.include_uncertain;
-    default: return false;
+/// Why a write that may be lost is not replayed.
+enum class skip_reason : unsigned char {
+  uncertain,
+  changed,
+  request_not_stored,
+  copy,
+  without_effect,
+  replay_unknown
+};
+
+/// Returns the explanation that follows the number of skipped writes.
+const char* explanation_of(skip_reason reason) {
+  switch (reason) {
+    case skip_reason::uncertain:
+      return "they may have taken effect after all; --uncertain includes them";
+    case skip_reason::changed:
+      return "their records may have been modified after the loss; --overwrite replays them";
+    case skip_reason::request_not_stored:
+      return "the journal has their keys, but not their requests, which it stores only for "
+             "clients' async writes and lost conflicts; write the records again, or restore the "
+             "last copy if `status` reports one (docs/operate/recovery.md)";
+    case skip_reason::copy:
+      return "another node executed them; replay that node's journal, or use --copies if its disk "
+             "is lost";
+    case skip_reason::without_effect:
+      return "their retries were executed without effect; --uncertain includes them";
+    case skip_reason::replay_unknown:
+      return "an earlier replay has sent them, and got no response; check their records";
   }
+  return "";
 }
 
-/// Returns true if the entry is skipped only because the request may already have been executed
-/// again.
-bool is_uncertain(const listed_loss& entry, const losses_options& options) {
-  auto with_uncertain = options;
-  with_uncertain.include_uncertain = true;
-  return entry.state == loss_state::UNCERTAIN && !options.include_uncertain &&
-         should_replay(entry, with_uncertain);
+/// Returns true if the write was acknowledged, and is not known to have taken effect.
+bool may_be_lost(const listed_loss& entry) {
+  return entry.record.kind == loss_kind::ACKNOWLEDGED && entry.state != loss_state::SURVIVED &&
+         entry.state != loss_state::EXECUTED_AGAIN && entry.state != loss_state::REPLAYED;
+}
+
+/// Returns nullopt if a write that may_be_lost() is to be submitted again.
+std::optional<skip_reason> reason_to_skip(const listed_loss& entry, const losses_options& options) {
+  if (entry.record.body.empty()) return skip_reason::request_not_stored;
+  if (entry.is_copy() && !options.include_copies) return skip_reason::copy;
+  if (entry.state == loss_state::REPLAYING) return skip_reason::replay_unknown;
+  if (is_lost(entry.state) || options.include_uncertain) return std::nullopt;
+  return entry.state == loss_state::UNCERTAIN ? skip_reason::uncertain
+                                              : skip_reason::without_effect;
+}
+
+/// Returns true if a write that is skipped for `reason` makes the command fail. In the other cases,
+/// the request has been executed or sent already, or belongs to another journal.
+bool is_failure(skip_reason reason) {
+  return reason == skip_reason::uncertain || reason == skip_reason::changed ||
+         reason == skip_reason::request_not_stored;
 }
 
 /// Tracks the If-Match value for each set of records during a replay. The value starts as the
@@ -130,10 +163,7 @@ struct replay_state {
   expected_etags expected{};
   std::size_t replayed = 0;
   std::size_t failed = 0;
-  /// Requests skipped because they may already have been executed again.
-  std::size_t uncertain = 0;
-  /// Requests skipped because their records may have been modified after the loss.
-  std::size_t changed = 0;
+  std::map<skip_reason, std::size_t> skipped{};
 };
 
 struct replay_outcome {
@@ -204,7 +234,7 @@ status replay(const listed_loss& entry, replay_progress& journal, replay_state& 
         return appended;
   }
   if (outcome.changed) {
-    ++progress.changed;
+    ++progress.skipped[skip_reason::changed];
     print_result(entry, "skipped",
                  "records may have been modified since: keys " + format_keys(entry));
     return done{};
@@ -227,11 +257,16 @@ status replay_directory(const std::string& data, replay_state& progress) {
   loss_list list;  // Read the journals again, now under the locks.
   if (auto added = load_losses(list, progress.application, data); !added) return added;
   for (const auto& entry : list.losses) {
-    if (is_uncertain(entry, progress.options)) {
-      ++progress.uncertain;
-      print_result(entry, "skipped", "uncertain: keys " + format_keys(entry));
+    if (!is_selected(entry, progress.options) || !may_be_lost(entry)) continue;
+    if (const auto reason = reason_to_skip(entry, progress.options)) {
+      ++progress.skipped[*reason];
+      if (reason == skip_reason::uncertain)
+        print_result(entry, "skipped", "uncertain: keys " + format_keys(entry));
+      if (reason == skip_reason::request_not_stored)
+        print_result(entry, "skipped", "the request is not stored: keys " + format_keys(entry));
+      continue;
     }
-    if (!should_replay(entry, progress.options) || !journals.contains(entry.directory)) continue;
+    if (!journals.contains(entry.directory)) continue;
     if (auto result = replay(entry, journals[entry.directory], progress); !result) return result;
   }
   return done{};
@@ -254,14 +289,12 @@ int replay_losses(const app& application, const cluster_config& config,
   for (const auto& data : options.data_directories)
     if (auto result = replay_directory(data, progress); !result) return fail(result.error());
   print_line("{} replayed, {} failed", progress.replayed, progress.failed);
-  if (progress.uncertain > 0)
-    print_line("{} skipped: they may have taken effect after all; --uncertain includes them",
-               progress.uncertain);
-  if (progress.changed > 0)
-    print_line(
-        "{} skipped: their records may have been modified after the loss; --overwrite replays them",
-        progress.changed);
-  return progress.failed + progress.uncertain + progress.changed == 0 ? exit_ok : exit_failed;
+  bool has_failed = progress.failed > 0;
+  for (const auto& [reason, count] : progress.skipped) {
+    print_line("{} skipped: {}", count, explanation_of(reason));
+    has_failed = has_failed || is_failure(reason);
+  }
+  return has_failed ? exit_failed : exit_ok;
 }
 
 }  // namespace understudy

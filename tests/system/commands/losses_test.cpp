@@ -221,6 +221,24 @@ void Losses::expect_copies_and_uncertain_need_flags(const std::string& node) {
   EXPECT_THAT(replay({"--copies", "--uncertain"}), HasSubstr("0 replayed, 0 failed"));
 }
 
+TEST_F(Losses, ExplainWhatTheyCannotReplay) {
+  {
+    const auto disk = understudy::live_disk::open_directory(data("a"));
+    ASSERT_TRUE(disk) << disk.error().text;
+    auto committed = lost_add(1, 1, "b");
+    committed.body.clear();
+    understudy::loss_writer journal{*disk, "counter/losses", understudy::loss_file_kind::losses,
+                                    1u << 20};
+    ASSERT_TRUE(journal.append(
+        std::vector{understudy::encode(committed), understudy::encode(lost_add(2, 1, "b"))}));
+  }
+  const auto replayed = losses({data("a"), "--replay", "--config", file_});
+  EXPECT_EQ(replayed.code, 1);
+  EXPECT_THAT(replayed.output, HasSubstr("skipped (the request is not stored: keys counter[x])"));
+  EXPECT_THAT(replayed.output, HasSubstr("1 skipped: the journal has their keys, but not their"));
+  EXPECT_THAT(replayed.output, HasSubstr("1 skipped: another node executed them"));
+}
+
 TEST_F(Losses, RejectAnEntryNameThatOccursInSeveralPartitions) {
   const auto disk = understudy::live_disk::open_directory(data("a"));
   ASSERT_TRUE(disk) << disk.error().text;

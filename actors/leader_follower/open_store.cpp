@@ -6,6 +6,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
@@ -39,10 +40,9 @@ class store_loader {
     // Opening the log syncs the common parent, which makes the snapshot directory durable too.
     if (auto created = ports_.disk->make_directory(files->directory); !created)
       return created.error();
-    auto log =
-        open_segmented_log(ports_.disk, ports_.executor, ports_.clock, directory_, limits_.log);
-    if (!log) return log.error();
-    store_->log = std::move(*log);
+    auto opened = open_log_after_damage(ports_, directory_, limits_.log);
+    if (!opened) return opened.error();
+    store_->log = std::move(opened->log);
     auto losses =
         loss_journal::open(ports_, loss_directory(directory_), limits_.loss_journal_bytes);
     if (!losses) return losses.error();
@@ -50,7 +50,10 @@ class store_loader {
     snapshot_loader loader{
         ports_, *files, *store_->log, engine_, {ports_.disk, record_directory(directory_)}};
     auto snapshot = loader.run();
-    if (!snapshot) return snapshot.error();
+    if (!snapshot)
+      return snapshot.error().code == errc::corrupted ? opened->damage.value_or(snapshot.error())
+                                                      : snapshot.error();
+    if (opened->damage) ports_.log->write(severity::event, covered_damage_text(*opened->damage));
     if (auto restored = restore(std::move(*snapshot)); !restored) return restored.error();
     if (auto cleaned = loader.clean_up(*store_->state); !cleaned) return cleaned.error();
     store_->snapshots =
@@ -197,12 +200,19 @@ class startup_recovery {
     if (!opened) return opened;
     auto copied = is_log_copied(*ports_.disk, directory_);
     if (!copied) return copied.error();
+    auto lost_end = describe_lost_end(*ports_.disk, directory_);
+    if (!lost_end) return lost_end.error();
+    lost_end_ = std::move(*lost_end);
+    // A replica writes to its log before it may vote. A received snapshot loads without a log.
+    if (recovery && recovery->can_vote() && (*opened)->log->disk_bytes() == 0)
+      lost_end_ = directory_ + ": the change log is missing";
     // A replica in the `fresh` state accepts no entries. A `fresh` state file next to a non-empty
     // log must therefore be older than the log.
     const bool recovery_is_stale =
         recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
                                            !(*opened)->log->last_index().is_none()));
-    maybe_rolled_back_ = (*copied || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
+    maybe_rolled_back_ =
+        (*copied || lost_end_ || recovery_is_stale) && !mutant(bug::rolled_back_disk_trusted);
     const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
@@ -240,6 +250,7 @@ class startup_recovery {
           recovery.kind == recovery_kind::fresh && store->log->last_index().is_none();
       mark_rolled_back(recovery);
       if (is_new) recovery.kind = recovery_kind::fresh;
+      if (lost_end_ && !is_new && is_only_voter(*store, recovery)) refuse_to_vote(recovery);
     } else if (lost_unsynced && recovery.kind != recovery_kind::fresh) {
       coverage_mark(coverage_point::power_lost);
       recovery.votes_intact = recovery.can_vote() && !recovery.rolled_back;
@@ -261,9 +272,27 @@ class startup_recovery {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
     ports_.log->write(severity::event,
-                      directory_ +
-                          ": these files are a copy and may lack writes that this replica has "
-                          "acknowledged: the replica rejoins the quorum after catching up");
+                      lost_end_.value_or(directory_ + ": these files are a copy") +
+                          " and may lack writes that this replica has acknowledged: the replica "
+                          "rejoins the quorum after catching up");
+  }
+
+  static bool is_only_voter(const replica_store& store, const raft::recovery_state& recovery) {
+    const auto& members = store.configurations.latest();
+    return (members.index().is_none() ? recovery.initial_members.size() : members.voter_count()) <
+           2;
+  }
+
+  /// An uncertain vote wins if all voters agree, so the only voter would elect itself and serve
+  /// without the lost writes. The operator must decide that.
+  void refuse_to_vote(raft::recovery_state& recovery) {
+    recovery.rolled_back = false;
+    ports_.log->write(
+        severity::event,
+        directory_ +
+            ": no other voter is known, so the replica does not serve. Run `recover` to "
+            "continue without the lost writes, or restore a backup "
+            "(docs/operate/recovery.md)");
   }
 
   result<std::unique_ptr<replica_store>> open() {
@@ -336,7 +365,8 @@ class startup_recovery {
   std::string recovery_path_;
   /// The boot id to store in the recovery state; 0 if every entry is synced.
   std::uint64_t boot_id_ = 0;
-  bool maybe_rolled_back_ = false;  ///< True if the files may be an older copy.
+  bool maybe_rolled_back_ = false;       ///< True if the files may be an older copy.
+  std::optional<std::string> lost_end_;  ///< Describes the loss if the log has lost its end.
 };
 
 }  // namespace

@@ -427,6 +427,13 @@ void record_store::read_record(varint_reader& in, decoded_chunk& chunk) {
   }
 }
 
+std::pair<std::uint64_t, std::uint64_t> slots_of_chunk(std::string_view chunk) {
+  varint_reader in{chunk};
+  (void)in.byte();
+  const auto begin = in.varint();
+  return {begin, in.varint()};
+}
+
 result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view bytes) {
   const failure malformed{errc::corrupted, "snapshot chunk is malformed"};
   varint_reader in{bytes};

@@ -228,4 +228,7 @@ class record_store {
   version_vector ahead_union_;
 };
 
+/// Returns the range [begin, end) of the slots of a valid chunk from record_store::write_chunk().
+std::pair<std::uint64_t, std::uint64_t> slots_of_chunk(std::string_view chunk);
+
 }  // namespace understudy::crdt

@@ -23,8 +23,8 @@ constexpr std::size_t descriptors_per_http_thread = 4 + http_pending_sockets_max
 constexpr std::size_t descriptors_per_peer = 4;
 /// The nodes for which a process that may grow reserves descriptors, if the limit allows.
 constexpr std::size_t joining_nodes_max = 256;
-/// The current and the next log segment, a snapshot, and the loss redo log.
-constexpr std::size_t descriptors_per_partition = 4;
+/// The current and the next log segment, the log's watermark, a snapshot, and the loss journal.
+constexpr std::size_t descriptors_per_partition = 5;
 /// The range of RocksDB's `max_open_files`, which includes the files other than tables.
 constexpr std::size_t rocks_files_min = 20;
 constexpr std::size_t rocks_files_max = 512;

@@ -34,6 +34,12 @@ result<log_directory> log_replayer::recover(const change_log& log) {
     read = for_each_record(log, second_pass_from_, log.last_index(),
                            [this](const log_entry& each) { return second_pass(each); });
   if (!read) return read.error();
+  // Only a snapshot allows compaction. Otherwise the log's first segments were lost, and the later
+  // entries need not depend on the lost ones.
+  if (log.first_index() > log_index{1} && own_snapshot_ != snapshot_extent::whole)
+    return failure{errc::corrupted, "the change log begins at entry " +
+                                        to_string(log.first_index()) +
+                                        ", and holds no complete snapshot"};
   if (!records_.is_consistent())
     return failure{errc::corrupted, "the snapshot in the log is incomplete"};
   directory.set_last_installed(last_installed_);
@@ -52,7 +58,10 @@ result<entry_range> log_replayer::first_pass(const change_log& log, const log_en
       if (replayed->blocked) plan_second_pass(logged.index);
       return replayed->range;
     }
-    case log_record_type::snapshot_chunk: merged = merge_chunk(record); break;
+    case log_record_type::snapshot_chunk:
+      merged = merge_chunk(record);
+      if (merged) track_own_snapshot(record);
+      break;
     case log_record_type::received_horizon:
     case log_record_type::received_chunk:
     case log_record_type::received_batch: uninstalled_bytes_ += record.size(); break;
@@ -75,6 +84,14 @@ result<entry_range> log_replayer::first_pass(const change_log& log, const log_en
   }
   if (!merged) return merged.error();
   return entry_range{};
+}
+
+/// A snapshot's chunks are in the order of their slots, and an interrupted snapshot starts again.
+void log_replayer::track_own_snapshot(std::string_view record) {
+  const auto [begin, end] = crdt::slots_of_chunk(record.substr(1));
+  if (own_snapshot_ == snapshot_extent::none && begin == 0) own_snapshot_ = snapshot_extent::begun;
+  if (own_snapshot_ == snapshot_extent::begun && end == state::slot_count)
+    own_snapshot_ = snapshot_extent::whole;
 }
 
 void log_replayer::plan_second_pass(log_index from) {

@@ -42,8 +42,11 @@ class log_replayer {
     bool blocked = false;  ///< True if an entry lacks a causal dependency.
   };
 
+  enum class snapshot_extent : unsigned char { none, begun, whole };
+
   result<entry_range> first_pass(const change_log& log, const log_entry& logged);
   status second_pass(const log_entry& logged);
+  void track_own_snapshot(std::string_view record);
   void plan_second_pass(log_index from);
   status merge_received_chunk(std::string_view record);
   status merge_chunk(std::string_view record);
@@ -55,6 +58,7 @@ class log_replayer {
   const crdt::version_vector& resolved_;
   std::set<std::string>& unresolved_keys_;
   batch_decoder decoder_;
+  snapshot_extent own_snapshot_ = snapshot_extent::none;  ///< How much of one the log holds.
   log_index last_installed_;
   std::uint64_t uninstalled_bytes_ =
       0;                        ///< The size of the received records after the last marker.

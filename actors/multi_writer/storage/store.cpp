@@ -6,13 +6,22 @@
 #include "runtime/mutants.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
 
 namespace understudy::multi_writer {
 
 namespace {
+
+/// Returns true if valid records follow an invalid record of the log in `directory`.
+result<bool> has_hole(disk& storage, const std::string& directory) {
+  auto found = scan_log(storage, directory);
+  if (!found && found.error().code != errc::corrupted) return found.error();
+  return !found || found->damage;
+}
 
 /// Opens the log in `directory`, and tells it what may have happened to its unsynced records.
 ///
@@ -22,25 +31,27 @@ namespace {
 ///
 /// The hole may also be damage to synced records. A log that is cut off at a hole therefore counts
 /// as a copy, on which no quorum relies until the replica has caught up.
-result<std::unique_ptr<change_log>> open_after_any_crash(const ports& node_ports,
-                                                         const std::string& directory,
-                                                         log_options options) {
+result<opened_log> open_after_any_crash(const ports& node_ports, const std::string& directory,
+                                        log_options options) {
   auto& storage = *node_ports.disk;
   const auto path = directory + "/UNSYNCED";
   const auto boot = std::to_string(storage.boot_id());
   const auto previous = read_whole_file(storage, path, 64);
   if (!previous && previous.error().code != errc::not_found) return previous.error();
   const bool is_same_boot = previous && *previous == boot && boot != "0";
-  const auto open = [&](unsynced_tail tail_state) {
-    options.tail_state = tail_state;
-    return open_segmented_log(node_ports.disk, node_ports.executor, node_ports.clock, directory,
-                              options);
-  };
-  auto opened = open(previous ? unsynced_tail::cached : unsynced_tail::none);
-  if (!opened && opened.error().code == errc::corrupted && previous && !is_same_boot) {
-    if (const auto marked = mark_log_as_copy(storage, directory); !marked) return marked.error();
-    opened = open(unsynced_tail::lost);
+  options.tail_state = previous ? unsynced_tail::cached : unsynced_tail::none;
+  if (previous && !is_same_boot) {
+    if (auto flushed = flush_redo_log(storage, options.redo.get(), directory); !flushed)
+      return flushed.error();
+    const auto is_cut_off = has_hole(storage, directory);
+    if (!is_cut_off) return is_cut_off.error();
+    if (*is_cut_off) {
+      if (const auto marked = distrust_log(storage, directory, log_trust::doubted); !marked)
+        return marked.error();
+      options.tail_state = unsynced_tail::lost;
+    }
   }
+  auto opened = open_log_after_damage(node_ports, directory, options);
   if (!opened) return opened;
   // An outdated file is harmless, so a full disk does not stop a replica that has one.
   if (options.sync_interval == duration{0}) {
@@ -52,9 +63,54 @@ result<std::unique_ptr<change_log>> open_after_any_crash(const ports& node_ports
   return opened;
 }
 
-}  // namespace
+/// Returns the path of the empty file that shows that the replica has had a log.
+std::string log_marker_path(const group& replica_group) {
+  return parent_of(replica_group.directory) + "/has-log";
+}
 
-namespace {
+bool is_only_replica(const group& replica_group) {
+  return replica_group.assignment.involved_nodes().size() == 1;
+}
+
+/// Refuses a log of which every file is gone. The other replicas would refill such a log, but the
+/// only replica would begin empty.
+status check_log_exists(disk& storage, const group& replica_group) {
+  const auto marker = log_marker_path(replica_group);
+  if (!is_only_replica(replica_group) || !storage.open(marker, open_mode::read)) return done{};
+  auto names = storage.list(replica_group.directory);
+  if (!names) return names.error();
+  if (!names->empty()) return done{};
+  return failure{errc::corrupted, replica_group.directory +
+                                      ": the change log is missing, and there is no other replica; "
+                                      "to begin empty, delete " +
+                                      marker + " and restart the node"};
+}
+
+/// Creates the marker for check_log_exists(), once the log durably has a file. After an error, the
+/// next start tries again.
+void create_log_marker(disk& storage, const group& replica_group) {
+  const auto marker = log_marker_path(replica_group);
+  const auto& log = replica_group.directory;
+  auto names = storage.list(log);
+  if (!names || (!names->empty() && storage.open(marker, open_mode::read))) return;
+  if (storage.open(watermark_path(log), open_mode::create) && storage.sync_directory(log))
+    (void)storage.open(marker, open_mode::create);
+}
+
+/// Reports a log that has lost its end. Fails if no other replica can supply the lost entries.
+status check_log_end(const ports& node_ports, const group& replica_group) {
+  const auto lost = describe_lost_end(*node_ports.disk, replica_group.directory);
+  if (!lost) return lost.error();
+  if (!*lost) return done{};
+  if (is_only_replica(replica_group))
+    return failure{
+        errc::corrupted,
+        **lost + ", and there is no other replica; to continue without the lost writes, delete " +
+            watermark_path(replica_group.directory) + " and restart the node"};
+  node_ports.log->write(severity::event,
+                        **lost + ": the replica fetches the lost entries from the other replicas");
+  return done{};
+}
 
 /// An entry's context lists at most this many origins. Beyond that, the writer declares a new base
 /// vector.
@@ -87,8 +143,11 @@ result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::s
 }
 
 status store::recover(const ports& node_ports, const group& replica_group) {
-  auto changes = open_after_any_crash(node_ports, replica_group.directory, limits_.log);
-  if (!changes) return changes.error();
+  if (auto exists = check_log_exists(*node_ports.disk, replica_group); !exists) return exists;
+  auto opened = open_after_any_crash(node_ports, replica_group.directory, limits_.log);
+  if (!opened) return opened.error();
+  if (auto whole = check_log_end(node_ports, replica_group); !whole) return whole;
+  create_log_marker(*node_ports.disk, replica_group);
   const auto copied = is_log_copied(*node_ports.disk, replica_group.directory);
   if (!copied) return copied.error();
   snapshot_files_ = acquire_directory(node_ports.disk, replica_group.snapshot_directory());
@@ -102,9 +161,12 @@ status store::recover(const ports& node_ports, const group& replica_group) {
     resolved_vector_ = crdt::version_vector::decode(bytes).value_or(crdt::version_vector{});
   }
   auto directory =
-      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(**changes);
-  if (!directory) return directory.error();
-  log_.emplace(std::move(*changes), std::move(*directory), records_.applied(), *copied);
+      log_replayer{records_, requests_, resolved_vector_, unresolved_keys_}.recover(*opened->log);
+  if (!directory)
+    return directory.error().code == errc::corrupted ? opened->damage.value_or(directory.error())
+                                                     : directory.error();
+  if (opened->damage) node_ports.log->write(severity::event, covered_damage_text(*opened->damage));
+  log_.emplace(std::move(opened->log), std::move(*directory), records_.applied(), *copied);
   reset_after_merge();
   return done{};
 }

@@ -2,8 +2,10 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <new>
 #include <utility>
@@ -37,6 +39,21 @@ status sync_segment(log_files& files, file& target) {
   if (!mutant(bug::sync_error_ignored)) return files.sync(target);
   (void)target.sync();
   return done{};
+}
+
+/// Opens a segment by its name. Fails with `corrupted` if the file is gone or has shrunk.
+result<std::unique_ptr<file>> open_whole_segment(const log_files& files, const segment_name& name,
+                                                 std::uint64_t capacity) {
+  const auto path = path_in(files.directory, name);
+  auto opened = files.storage->open(path, open_mode::read);
+  if (!opened && opened.error().code == errc::not_found)
+    return failure{errc::corrupted, path + ": was deleted while the log was open"};
+  if (!opened) return opened;
+  const auto size = (*opened)->size();
+  if (!size) return size.error();
+  if (*size < capacity)
+    return failure{errc::corrupted, path + ": was cut short while the log was open"};
+  return opened;
 }
 
 }  // namespace
@@ -92,17 +109,55 @@ void write_job::encode_and_write(bool syncs_target) noexcept {
 status write_job::write(bool syncs_target) {
   if (previous_segment && !mutant(bug::previous_segment_not_synced))
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
+  // If the preallocated segment is gone, failing before its first write loses no record.
+  if (header)
+    if (auto opened = open_whole_segment(*files, segment, capacity); !opened) return opened.error();
   auto position = offset;
   for (const auto slice : slices_) {
     auto written = target->write_at(position, slice);
     if (!written && !mutant(bug::write_error_ignored)) return written;
     position += slice.size();
   }
-  return syncs_target ? sync_segment(*files, *target) : done{};
+  if (!syncs_target) return done{};
+  auto synced = sync_segment(*files, *target);
+  if (synced) marks->advance(end_mark());
+  return synced;
 }
 
 void sync_job::run() noexcept {
   outcome = sync_segment(*files, *target);
+  if (!outcome) return;
+  (void)files->sync_gate.enter([this]() -> status {
+    marks->advance(end_mark);
+    return done{};
+  });
+}
+
+void check_job::run() noexcept {
+  try {
+    outcome = files->allocation_gate.enter([this] {
+      marks->restore_if_missing();
+      return check();
+    });
+  } catch (const std::bad_alloc&) {
+    outcome = out_of_memory(files->directory);
+  }
+}
+
+status check_job::check() const {
+  const auto opened = open_whole_segment(*files, segment.name, segment.capacity);
+  if (!opened) return opened.error();
+  // Two reads must agree, because a bit that flips on its way from the disk is no damage.
+  std::array<std::array<std::byte, record_header_bytes>, 2> reads{};
+  for (auto& bytes : reads) {
+    if (auto count = read_fully(**opened, segment.record_offset, bytes); !count)
+      return count.error();
+    if (decode_header(bytes, segment.name.seed(), segment.record_offset)) return done{};
+  }
+  const auto location =
+      path_in(files->directory, segment.name) + ": offset " + std::to_string(segment.record_offset);
+  if (reads[0] != reads[1]) return inconsistent_reads_error(location);
+  return failure{errc::corrupted, location + ": was overwritten while the log was open"};
 }
 
 void write_job::encode() {

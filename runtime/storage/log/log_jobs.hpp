@@ -1,7 +1,7 @@
 #pragma once
 /// The blocking I/O jobs of the write-ahead log, which run on the executor (the node's background
-/// threads). The jobs write a batch of records, sync, read, and preallocate or delete segment
-/// files.
+/// threads). The jobs write a batch of records, sync, read, and preallocate, check or delete
+/// segment files.
 ///
 /// A job shares ownership of all objects that the job uses, so the job may outlive the log and the
 /// actor that uses the log. A job that modifies files holds a gate, which is a mutex that can be
@@ -13,6 +13,7 @@
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/log/record_format.hpp"
 #include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/log/watermark.hpp"
 
 #include <optional>
 #include <span>
@@ -42,11 +43,13 @@ struct pending_record {
 /// The log reuses the job and the job's buffers for every group.
 struct write_job {
   std::shared_ptr<log_files> files;
+  std::shared_ptr<watermark_writer> marks;
   /// The preceding segment file, if that file is full and must be synced before this write.
   /// Otherwise null.
   std::shared_ptr<file> previous_segment;
   std::shared_ptr<file> target;
-  segment_name segment;  ///< The name of `target`.
+  segment_name segment;        ///< The name of `target`.
+  std::uint64_t capacity = 0;  ///< The preallocated size of `target`.
   bool sync = true;
   std::uint64_t seed = 0;
   std::uint64_t offset = 0;
@@ -62,6 +65,8 @@ struct write_job {
   /// Runs the job without syncing `target`, and returns the written bytes, which stay valid until
   /// the job runs again. Requires `bytes` to be below 256 KiB.
   std::span<const std::byte> run_without_sync() noexcept;
+  /// Returns the log's watermark for the time when this group is durable.
+  watermark end_mark() const { return {segment, offset + bytes, capacity}; }
 
  private:
   void encode_and_write(bool syncs_target) noexcept;
@@ -77,10 +82,32 @@ struct write_job {
 /// concurrently.
 struct sync_job {
   std::shared_ptr<log_files> files;
+  std::shared_ptr<watermark_writer> marks;
   std::shared_ptr<file> target;
+  watermark end_mark;  ///< The end of the writes that the sync covers.
   status outcome = done{};
 
   void run() noexcept;
+};
+
+/// Checks that a segment to which the log has lately appended is still in place. A write to a
+/// file that was deleted, cut or zeroed succeeds, so the log would not notice otherwise.
+struct check_job {
+  struct appended_segment {
+    segment_name name;
+    std::uint64_t capacity = 0;
+    /// The offset of the record behind which the log has appended, or 0 for the segment's header.
+    std::uint64_t record_offset = 0;
+  };
+  std::shared_ptr<log_files> files;
+  std::shared_ptr<watermark_writer> marks;
+  appended_segment segment;
+  status outcome = done{};  ///< `corrupted` if the segment is damaged, or a disk error.
+
+  void run() noexcept;
+
+ private:
+  status check() const;
 };
 
 /// Creates and preallocates a segment, or enlarges an empty segment that is too small for the next

@@ -1,3 +1,5 @@
+#include "runtime/storage/log/open_log.hpp"
+
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/segmented_log.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
@@ -8,24 +10,55 @@ namespace understudy {
 
 namespace {
 
+enum class on_damage : unsigned char { fail, skip };
+
 bool same_content(const recovered_log& first, const recovered_log& second) {
   const auto same = [](const recovered_segment& a, const recovered_segment& b) {
     return a.name.text() == b.name.text() && a.content.end == b.content.end;
   };
   return first.epochs.last() == second.epochs.last() && first.vote.epoch == second.vote.epoch &&
+         first.epochs.first() == second.epochs.first() && first.trust == second.trust &&
+         first.damage.value_or(failure{}).text == second.damage.value_or(failure{}).text &&
          std::ranges::equal(first.segments, second.segments, same);
 }
 
-/// Scans the log, and repeats the scan if recovery may truncate the log. Recovery truncates at the
-/// first invalid record, so a transient read error would otherwise destroy valid records.
-result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail_state) {
-  auto recovered = scan_log(*files.storage, files.directory, tail_state);
-  if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail))
+/// Scans the log, and repeats the scan if recovery may give up any records. A transient read error
+/// would otherwise destroy valid records.
+result<recovered_log> scan_and_verify(const log_files& files, unsynced_tail tail_state,
+                                      on_damage policy) {
+  const auto scan = [&]() -> result<recovered_log> {
+    auto found = scan_log(*files.storage, files.directory, tail_state);
+    if (found && found->damage && policy == on_damage::fail) return *found->damage;
+    return found;
+  };
+  auto recovered = scan();
+  if (!recovered || (tail_state != unsynced_tail::lost && !recovered->has_torn_tail &&
+                     !recovered->damage && recovered->trust == log_trust::intact))
     return recovered;
-  auto rescanned = scan_log(*files.storage, files.directory, tail_state);
+  auto rescanned = scan();
   if (rescanned && !same_content(*recovered, *rescanned))
     return inconsistent_reads_error(files.directory);
   return rescanned;
+}
+
+result<opened_log> recover_and_open(const ports& used, std::string directory,
+                                    const log_options& options, on_damage policy) {
+  // Fence the jobs of any earlier log instance in this directory.
+  auto files = acquire_directory(used.disk, std::move(directory));
+  if (auto flushed = flush_redo_log(*files->storage, options.redo.get(), files->directory);
+      !flushed)
+    return flushed.error();
+  if (auto created = make_log_directory(*files->storage, files->directory); !created)
+    return created.error();
+  auto recovered = scan_and_verify(*files, options.tail_state, policy);
+  if (!recovered) return recovered.error();
+  if (auto repaired = repair_log(*files->storage, files->directory, *recovered, options.tail_state);
+      !repaired)
+    return repaired.error();
+  auto damage = recovered->damage;
+  auto log = std::make_unique<segmented_log>(std::move(files), used.executor, used.clock, options);
+  if (auto started = log->start(std::move(*recovered)); !started) return started.error();
+  return opened_log{std::move(log), std::move(damage)};
 }
 
 }  // namespace
@@ -34,22 +67,29 @@ result<std::unique_ptr<change_log>> open_segmented_log(std::shared_ptr<disk> sto
                                                        std::shared_ptr<executor> jobs,
                                                        std::shared_ptr<clock> time,
                                                        std::string directory, log_options options) {
-  // Fence the jobs of any earlier log instance in this directory.
-  auto files = acquire_directory(std::move(storage), std::move(directory));
-  if (auto flushed = flush_redo_log(*files->storage, options.redo.get(), files->directory);
-      !flushed)
-    return flushed.error();
-  if (auto created = make_log_directory(*files->storage, files->directory); !created)
-    return created.error();
-  auto recovered = scan_and_verify(*files, options.tail_state);
-  if (!recovered) return recovered.error();
-  if (auto repaired = repair_log(*files->storage, files->directory, *recovered, options.tail_state);
-      !repaired)
-    return repaired.error();
-  auto log =
-      std::make_unique<segmented_log>(std::move(files), std::move(jobs), std::move(time), options);
-  if (auto started = log->start(std::move(*recovered)); !started) return started.error();
-  return std::unique_ptr<change_log>{std::move(log)};
+  ports used;
+  used.disk = std::move(storage);
+  used.executor = std::move(jobs);
+  used.clock = std::move(time);
+  auto opened = recover_and_open(used, std::move(directory), options, on_damage::fail);
+  if (!opened) return opened.error();
+  return std::move(opened->log);
+}
+
+result<opened_log> open_log_after_damage(const ports& node_ports, std::string directory,
+                                         log_options options) {
+  return recover_and_open(node_ports, std::move(directory), options, on_damage::skip);
+}
+
+result<std::optional<std::string>> describe_lost_end(disk& storage, const std::string& directory) {
+  auto mark = read_watermark(storage, watermark_path(directory));
+  if (!mark) return mark.error();
+  if (mark->trust != log_trust::lost_end) return std::optional<std::string>{};
+  auto text = directory + ": the change log has lost its end";
+  if (mark->segment.number != 0)
+    text += " (" + mark->segment.text() + " had at least " + std::to_string(mark->end) +
+            " bytes of records)";
+  return std::optional{std::move(text)};
 }
 
 }  // namespace understudy

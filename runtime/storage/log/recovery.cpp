@@ -10,38 +10,92 @@
 namespace understudy {
 namespace {
 
+/// Checks that segment `next` directly continues the previous segment, by segment number and by the
+/// end offset recorded in the header of `next`.
+status check_chain(const recovered_log& log, const std::string& directory,
+                   const segment_header& next) {
+  if (log.segments.empty()) {
+    // Compaction deletes whole files, so a lower-numbered segment without a valid header must be
+    // corrupted.
+    if (log.unused_segments.empty() || log.unused_segments.front().number == next.number)
+      return done{};
+    return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
+                                        ": offset 0: the segment's header is damaged"};
+  }
+  const auto& previous = log.segments.back();
+  if (next.number != previous.name.number + 1)
+    return failure{errc::corrupted, directory + ": segment " +
+                                        std::to_string(previous.name.number + 1) +
+                                        " is missing or its header is damaged"};
+  if (next.previous_end != previous.content.end)
+    return failure{errc::corrupted, path_in(directory, previous.name) + ": offset " +
+                                        std::to_string(previous.content.end) +
+                                        ": records are damaged or missing up to offset " +
+                                        std::to_string(next.previous_end)};
+  return done{};
+}
+
 /// Rebuilds a recovered_log by replaying log records in file order.
 class log_builder {
  public:
-  explicit log_builder(recovered_log& log) : log_(log) {}
+  log_builder(recovered_log& log, const std::string& directory)
+      : log_(log), directory_(directory) {}
 
   status add_record(const log_record& record, const entry_location& location) {
     log_.commit = std::max(log_.commit, record.commit);
     switch (record.kind) {
       case record_kind::segment: return add_segment_header(record);
       case record_kind::entry: return add_entry(record, location);
-      case record_kind::vote: log_.vote = {record.epoch, {record.index}}; return done{};
+      case record_kind::vote: set_vote({record.epoch, {record.index}}); return done{};
       case record_kind::truncate:
+        if (!is_end_known_) return begin_after(record);
         log_.epochs.truncate_after({record.index}, record.epoch);
         log_.locations.truncate_after({record.index});
         return done{};
-      case record_kind::reset:
-        log_.epochs.reset({record.index}, record.epoch);
-        log_.locations.reset({record.index});
-        return done{};
+      case record_kind::reset: return begin_after(record);
     }
     return failure{errc::corrupted, "unknown record kind"};
   }
 
+  /// Gives up all records so far. The damaged records may have truncated any of the entries.
+  void add_damage(const failure& damage) {
+    if (!log_.damage) log_.damage = damage;
+    for (const auto& each : log_.segments) log_.skipped_segments.push_back(each.name);
+    for (const auto& each : log_.unused_segments) log_.skipped_segments.push_back(each);
+    log_.segments.clear();
+    log_.unused_segments.clear();
+    is_end_known_ = is_vote_known_ = false;
+  }
+
+  /// Draws the conclusions from damage that no later record has made up for.
+  status finish() {
+    if (!is_end_known_) return *log_.damage;
+    log_.commit = std::min(log_.commit, log_.epochs.last());
+    if (is_vote_known_) return done{};
+    log_.trust = log_trust::doubted;
+    if (log_.vote.epoch < log_.epochs.last_epoch()) log_.vote = {log_.epochs.last_epoch(), {}};
+    return done{};
+  }
+
  private:
+  void set_vote(const understudy::vote& found) {
+    log_.vote = found;
+    is_vote_known_ = true;
+  }
+
+  status begin_after(const log_record& record) {
+    log_.epochs.reset({record.index}, record.epoch);
+    log_.locations.reset({record.index});
+    is_end_known_ = true;
+    return done{};
+  }
+
   status add_segment_header(const log_record& record) {
-    if (log_.segments.empty()) {  // All earlier segments were deleted by compaction.
-      auto header = decode_segment_header(record.payload);
-      log_.epochs.reset({record.index}, record.epoch);
-      log_.locations.reset({record.index});
-      if (header) log_.vote = {header->vote_epoch, header->vote_candidate};
-      return done{};
-    }
+    const auto header = decode_segment_header(record.payload).value_or(segment_header{});
+    if (auto chained = check_chain(log_, directory_, header); !chained) add_damage(chained.error());
+    set_vote({header.vote_epoch, header.vote_candidate});
+    // All earlier segments were deleted by compaction, or are damaged.
+    if (log_.segments.empty() || !is_end_known_) return begin_after(record);
     if (log_index{record.index} == log_.epochs.last()) return done{};
     return failure{errc::corrupted, "the segment continues after entry " +
                                         std::to_string(record.index) +
@@ -50,6 +104,13 @@ class log_builder {
   }
 
   status add_entry(const log_record& record, const entry_location& location) {
+    if (!is_end_known_) {
+      // The log needs the epoch of the entry before its first one. That epoch is known only if the
+      // damage lies between two entries of one epoch.
+      if (record.epoch != log_.epochs.last_epoch() || record.index <= log_.epochs.last().value)
+        return begin_after(record);
+      (void)begin_after({record.kind, record.index - 1, record.epoch, {}, {}});
+    }
     if (log_index{record.index} != log_.epochs.last().next() ||
         record.epoch < log_.epochs.last_epoch())
       return failure{errc::corrupted, "entry " + std::to_string(record.index) + " of epoch " +
@@ -62,31 +123,32 @@ class log_builder {
   }
 
   recovered_log& log_;
+  const std::string& directory_;
+  bool is_end_known_ = true;   ///< False from a damage until a record names an index.
+  bool is_vote_known_ = true;  ///< False from a damage until a record names the vote.
 };
 
-/// Checks that segment `next` directly continues the previous segment, by segment number and by the
-/// end offset recorded in the header of `next`.
-status check_chain(const recovered_log& log, const std::string& directory,
-                   const scanned_segment& next) {
-  if (log.segments.empty()) {
-    // Compaction deletes whole files, so a lower-numbered segment without a valid header must be
-    // corrupted.
-    if (log.unused_segments.empty() || log.unused_segments.front().number == next.header.number)
-      return done{};
-    return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
-                                        ": offset 0: the segment's header is damaged"};
-  }
-  const auto& previous = log.segments.back();
-  if (next.header.number != previous.name.number + 1)
-    return failure{errc::corrupted, directory + ": segment " +
-                                        std::to_string(previous.name.number + 1) +
-                                        " is missing or its header is damaged"};
-  if (next.header.previous_end != previous.content.end)
-    return failure{errc::corrupted, path_in(directory, previous.name) + ": offset " +
-                                        std::to_string(previous.content.end) +
-                                        ": records are damaged or missing up to offset " +
-                                        std::to_string(next.header.previous_end)};
-  return done{};
+/// Returns the offset of the segment `name` from which a power loss may have left holes.
+std::uint64_t first_possible_hole(const segment_name& name, const watermark& mark,
+                                  unsynced_tail tail_state) {
+  if (tail_state != unsynced_tail::lost || name.number < mark.segment.number) return end_of_file;
+  return name.number == mark.segment.number ? mark.end : 0;
+}
+
+bool ends_before_watermark(const recovered_log& log) {
+  const auto& mark = log.mark;
+  if (log.segments.empty()) return mark.segment.number != 0;
+  const auto& newest = log.segments.back();
+  if (newest.name.number != mark.segment.number) return newest.name.number < mark.segment.number;
+  return newest.name.salt != mark.segment.salt || newest.content.end < mark.end;
+}
+
+bool has_lost_end(const recovered_log& log) {
+  if (ends_before_watermark(log)) return true;
+  if (log.segments.empty()) return false;
+  const auto& [name, size, content] = log.segments.back();
+  return name.number == log.mark.segment.number &&
+         log.mark.is_cut(size, content.end, content.dirty_end == content.end);
 }
 
 }  // namespace
@@ -109,86 +171,50 @@ result<recovered_log> scan_log(disk& storage, const std::string& directory,
                                unsynced_tail tail_state) {
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
+  auto mark = read_watermark(storage, watermark_path(directory));
+  if (!mark) return mark.error();
   recovered_log log;
+  log.mark = *mark;
+  log_builder builder{log, directory};
   for (const auto& name : *names) {
     auto path = path_in(directory, name);
     auto bytes = read_segment(storage, path);
     if (!bytes) return bytes.error();
-    log_builder builder{log};
-    // Check the segment chain before applying the segment's records. A missing segment is then
-    // reported as such, and not as a gap in the entry indexes.
-    status chain_status = done{};
-    auto content = scan_segment(
-        bytes->view(), name, path,
-        [&](const log_record& record, std::uint64_t offset) {
-          if (record.kind == record_kind::segment) {
-            scanned_segment next;
-            if (auto header = decode_segment_header(record.payload)) next.header = *header;
-            chain_status = check_chain(log, directory, next);
-          }
-          return chain_status ? builder.add_record(record, {name.number, offset}) : chain_status;
-        },
-        tail_state);
-    if (!chain_status) return chain_status.error();
+    const segment_visitor visit{[&](const log_record& record, std::uint64_t offset) {
+                                  return builder.add_record(record, {name.number, offset});
+                                },
+                                [&](const failure& damage) { builder.add_damage(damage); }};
+    auto content = scan_segment(bytes->view(), name, path, visit,
+                                first_possible_hole(name, log.mark, tail_state));
     if (!content) return content.error();
     log.has_torn_tail = log.has_torn_tail || content->dirty_end > content->end;
-    if (content->has_header)
+    if (content->end > 0)
       log.segments.push_back({name, bytes->view().size(), *content});
     else
       log.unused_segments.push_back(name);
   }
-  log.commit = std::min(log.commit, log.epochs.last());
+  if (auto finished = builder.finish(); !finished) return finished.error();
+  log.trust = has_lost_end(log) ? log_trust::lost_end : std::max(log.trust, log.mark.trust);
   return log;
 }
 
-namespace {
-
-/// The first record of a segment. `handle` is null if no segment has a valid first record.
-struct segment_start {
-  segment_name name;
-  std::unique_ptr<file> handle;
-  log_record record;  ///< Without the payload.
-  segment_header header;
-};
-
-result<segment_start> open_newest_segment(disk& storage, const std::string& directory,
-                                          open_mode mode) {
+result<bool> is_log_copied(disk& storage, const std::string& directory) {
+  auto mark = read_watermark(storage, watermark_path(directory));
+  if (!mark) return mark.error();
+  if (mark->trust != log_trust::intact) return true;
   auto names = list_segments(storage, directory);
   if (!names) return names.error();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
-    auto opened = storage.open(path_in(directory, *name), mode);
+    auto opened = storage.open(path_in(directory, *name), open_mode::read);
     if (!opened) return opened.error();
-    std::vector<std::byte> bytes(segment_header_bytes);
+    std::array<std::byte, segment_header_bytes> bytes{};
     if (auto count = read_fully(**opened, 0, bytes); !count) return count.error();
-    auto first = decode_record(bytes, name->seed(), 0);
+    const auto first = decode_record(bytes, name->seed(), 0);
     const auto header = first ? decode_segment_header(first->record.payload) : std::nullopt;
-    if (!header) continue;  // The segment is preallocated but still unused.
-    first->record.payload = {};
-    return segment_start{*name, std::move(*opened), first->record, *header};
+    // A segment without a header is preallocated but still unused.
+    if (header) return is_copy(**opened, header->file_id);
   }
-  return segment_start{};
-}
-
-}  // namespace
-
-result<bool> is_log_copied(disk& storage, const std::string& directory) {
-  auto newest = open_newest_segment(storage, directory, open_mode::read);
-  if (!newest) return newest.error();
-  return newest->handle && is_copy(*newest->handle, newest->header.file_id);
-}
-
-status mark_log_as_copy(disk& storage, const std::string& directory) {
-  auto newest = open_newest_segment(storage, directory, open_mode::read_write);
-  if (!newest) return newest.error();
-  if (!newest->handle) return done{};
-  newest->header.file_id = foreign_file_id;
-  std::array<std::byte, segment_header_payload_bytes> payload{};
-  encode_segment_header(newest->header, payload.data());
-  newest->record.payload = payload;
-  std::array<std::byte, segment_header_bytes> bytes{};
-  encode_record(newest->record, {newest->name.seed(), 0, 0}, bytes.data());
-  if (auto written = newest->handle->write_at(0, bytes); !written) return written;
-  return newest->handle->sync();
+  return false;
 }
 
 namespace {
@@ -226,19 +252,37 @@ status rewrite_tail(disk& storage, const std::string& path, const recovered_segm
   return (*opened)->sync();
 }
 
+/// Deletes the segments without records. If such a segment has lost its records, its remains are
+/// kept under another name.
+status remove_unused_segments(disk& storage, const std::string& directory,
+                              const recovered_log& log) {
+  for (const auto& name : log.unused_segments) {
+    const auto path = path_in(directory, name);
+    const bool had_records =
+        log.trust == log_trust::lost_end && name.number <= log.mark.segment.number;
+    auto removed = had_records ? storage.rename(path, path + ".damaged") : storage.remove(path);
+    if (!removed) return removed;
+  }
+  return log.unused_segments.empty() ? status{done{}} : storage.sync_directory(directory);
+}
+
 }  // namespace
 
 status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
                   unsynced_tail tail_state) {
+  // The repair removes evidence, so the conclusion must be durable first.
+  if (log.trust != log_trust::intact)
+    if (auto noted = distrust_log(storage, directory, log.trust); !noted) return noted;
   if (!log.segments.empty() && !mutant(bug::unsynced_tail_trusted)) {
-    const auto& newest = log.segments.back();
-    const auto from = tail_state == unsynced_tail::cached ? 0 : newest.content.last_group_offset;
+    auto newest = log.segments.back();
+    // Invalid bytes before the watermark are no torn write, but the remains of durable records.
+    if (ends_before_watermark(log)) newest.content.dirty_end = newest.content.end;
+    const auto from = tail_state == unsynced_tail::cached ? newest.content.intact_from
+                                                          : newest.content.last_group_offset;
     auto repaired = rewrite_tail(storage, path_in(directory, newest.name), newest, from);
     if (!repaired) return repaired;
   }
-  for (const auto& name : log.unused_segments)
-    if (auto removed = storage.remove(path_in(directory, name)); !removed) return removed;
-  return log.unused_segments.empty() ? status{done{}} : storage.sync_directory(directory);
+  return remove_unused_segments(storage, directory, log);
 }
 
 }  // namespace understudy

@@ -126,7 +126,6 @@ std::uint32_t file_id_of(const file& handle) {
 }
 
 bool is_copy(const file& handle, std::uint32_t recorded_id) {
-  if (recorded_id == foreign_file_id) return true;
   const auto current_id = file_id_of(handle);
   return current_id != 0 && recorded_id != 0 && current_id != recorded_id;
 }

@@ -66,8 +66,6 @@ status extend_segment(segment_file& segment, std::uint64_t bytes, preallocation 
 /// Returns a hash of the file's birth time, or 0 if the birth time is unknown. File headers store
 /// this id, so that a copy of the file can be detected.
 std::uint32_t file_id_of(const file& handle);
-/// A recorded file id that makes any file count as a copy. file_id_of() never returns this id.
-constexpr std::uint32_t foreign_file_id = 2;
 /// Returns true if the file is a copy, that is, if the file's id differs from `recorded_id` in the
 /// file's header. Returns false if either id is unknown.
 bool is_copy(const file& handle, std::uint32_t recorded_id);

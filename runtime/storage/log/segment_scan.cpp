@@ -36,16 +36,20 @@ std::optional<record_header> next_record(std::span<const std::byte> bytes, std::
   return header;
 }
 
-/// Returns true if a valid group commit starts after `end`. Such a group was written only after the
-/// earlier groups were synced, or at least completely written. The invalid bytes at `end` are then
-/// corruption and not a torn write.
-bool has_later_group(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t end,
-                     std::uint64_t dirty_end) {
+/// Returns the offset of the first valid record after `end`, provided that a valid group commit
+/// starts after `end`. Such a group was written only after the earlier groups were synced, or at
+/// least completely written. The invalid bytes at `end` are then damage and not a torn write.
+std::optional<std::uint64_t> find_end_of_damage(std::span<const std::byte> bytes,
+                                                std::uint64_t seed, std::uint64_t end,
+                                                std::uint64_t dirty_end) {
+  std::optional<std::uint64_t> first;
   for (auto offset = end + 8; offset < dirty_end; offset += 8) {
-    auto header = decode_record(bytes.subspan(offset), seed, offset);
-    if (header && header->group_offset > end) return true;
+    const auto header = decode_record(bytes.subspan(offset), seed, offset);
+    if (!header) continue;
+    if (!first) first = offset;
+    if (header->group_offset > end) return first;
   }
-  return false;
+  return std::nullopt;
 }
 
 status check_version(std::span<const std::byte> bytes, const std::string& path) {
@@ -57,14 +61,23 @@ status check_version(std::span<const std::byte> bytes, const std::string& path) 
 }  // namespace
 
 result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const segment_name& name,
-                                     const std::string& path, const record_visitor& visit,
-                                     unsynced_tail tail_state) {
+                                     const std::string& path, const segment_visitor& visit,
+                                     std::uint64_t holes_from) {
   scanned_segment scanned;
-  auto seed = name.seed();
+  const auto seed = name.seed();
   if (auto version = check_version(bytes, path); !version) return version.error();
+  const auto dirty_end = end_of_content(bytes);
   while (scanned.end < bytes.size()) {
     auto next = next_record(bytes, seed, scanned.end, scanned.last_group_offset);
-    if (!next) break;
+    if (!next) {
+      if (scanned.end >= holes_from) break;
+      const auto resumed = find_end_of_damage(bytes, seed, scanned.end, dirty_end);
+      if (!resumed) break;
+      visit.on_damage(
+          corrupted_at(path, scanned.end, "a damaged record is followed by valid records"));
+      next = decode_record(bytes.subspan(*resumed), seed, *resumed);
+      scanned.end = scanned.intact_from = *resumed;
+    }
     if (next->record.kind == record_kind::segment) {
       auto header = decode_segment_header(next->record.payload);
       if (!header || header->number != name.number)
@@ -72,15 +85,12 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
       scanned.header = *header;
       scanned.has_header = true;
     }
-    if (auto visited = visit(next->record, scanned.end); !visited)
+    if (auto visited = visit.on_record(next->record, scanned.end); !visited)
       return corrupted_at(path, scanned.end, visited.error().text);
     scanned.last_group_offset = next->group_offset;
     scanned.end += next->total_bytes();
   }
-  scanned.dirty_end = std::max(scanned.end, end_of_content(bytes));
-  if (tail_state != unsynced_tail::lost &&
-      has_later_group(bytes, seed, scanned.end, scanned.dirty_end))
-    return corrupted_at(path, scanned.end, "a damaged record is followed by valid records");
+  scanned.dirty_end = std::max(scanned.end, dirty_end);
   return scanned;
 }
 

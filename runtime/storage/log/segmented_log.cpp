@@ -49,7 +49,15 @@ constexpr std::uint64_t group_bytes_max = 4u << 20;  // bounds the latency of on
 constexpr std::uint64_t inline_write_bytes_max = 256u << 10;
 // The first segment is small, so that a new log is ready quickly.
 constexpr std::uint64_t first_segment_bytes = 1u << 20;
+// As often as the node checks that its data directory is in place.
+constexpr auto segment_check_delay = std::chrono::seconds{1};
 constexpr auto disk_full_retry_interval = std::chrono::milliseconds{500};
+
+/// Returns the size of the last record of a group, which may be only the segment's header.
+std::uint64_t last_record_bytes(const write_job& group) {
+  const auto& last = group.records.back();
+  return last.kind == record_kind::segment ? segment_header_bytes : last.disk_bytes();
+}
 
 std::uint64_t make_salt(const clock& time, std::uint64_t number) {
   auto now = static_cast<std::uint64_t>(time.now().time_since_epoch().count());
@@ -93,6 +101,11 @@ status segmented_log::start(recovered_log recovered) {
     segments_.push_back({segment.name, segment.size, clock_->now()});
     sealed_bytes_ += segment.size;
   }
+  obsolete_ = std::move(recovered.skipped_segments);
+  const bool is_trusted = recovered.trust == log_trust::intact;
+  write_job_->marks = sync_job_->marks =
+      std::make_shared<watermark_writer>(*files_->storage, watermark_path(files_->directory),
+                                         is_trusted ? recovered.mark : watermark{});
   if (recovered.segments.empty()) return done{};
   const auto& newest = recovered.segments.back();
   auto opened =
@@ -101,9 +114,12 @@ status segmented_log::start(recovered_log recovered) {
   sealed_bytes_ -= newest.size;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
+  last_record_offset_ = newest.content.last_group_offset;
+  if (is_trusted) write_job_->marks->advance({newest.name, current_end_, newest.size});
   // A segment's header identifies the file that the header was written to. If this file is a copy,
-  // continue in a new segment, so that a later restart can detect the next copy.
-  if (newest.content.header.file_id != file_id_of(*current_->handle))
+  // continue in a new segment, so that a later restart can detect the next copy. A new segment also
+  // leaves the remains of lost records untouched.
+  if (!is_trusted || newest.content.header.file_id != file_id_of(*current_->handle))
     current_->capacity = current_end_;
   return done{};
 }
@@ -116,7 +132,8 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
   attachment_->log.store(this, std::memory_order_release);
   write_done_task_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
   pending_votes_.clear();  // these callbacks belong to the previous owner
-  retry_scheduled_ = sync_timer_armed_ = false;
+  retry_scheduled_ = sync_timer_armed_ = check_timer_armed_ = false;
+  if (!unchecked_.empty()) schedule_check();
   if (has_unsynced_data_) schedule_sync();
   // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
   // empty job on the same lane reports each completion to the new owner.
@@ -272,8 +289,16 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
   }
   executor_->run(lane::bulk, std::move(work), attachment_->owner,
                  bind_to_owner([job, callback = std::move(callback)](segmented_log& log) {
+                   if (!job->outcome && job->outcome.error().code == errc::not_found &&
+                       log.has_segment(job->segment))
+                     job->outcome = failure{errc::corrupted, job->outcome.error().text};
                    callback(log.drop_truncated(std::move(job->outcome)));
                  }));
+}
+
+/// Returns false for a segment that compaction has discarded, and whose file may thus be missing.
+bool segmented_log::has_segment(const segment_name& name) const {
+  return !segments_.empty() && name.number >= segments_.front().name.number;
 }
 
 segmented_log::read_result segmented_log::drop_truncated(read_result read) const {
@@ -363,6 +388,7 @@ void segmented_log::roll_segment() {
 void segmented_log::form_group() {
   write_job_->target = current_->handle;
   write_job_->segment = current_->name;
+  write_job_->capacity = segments_.back().bytes;
   write_job_->seed = current_->seed;
   write_job_->offset = current_end_;
   write_job_->records.clear();
@@ -423,6 +449,7 @@ void segmented_log::sync_if_due() {
   syncing_ = true;
   syncing_up_to_ = durable_;
   sync_job_->target = current_->handle;
+  sync_job_->end_mark = {current_->name, current_end_, segments_.back().bytes};
   executor_->run(
       lane::sync, [job = sync_job_] { job->run(); }, attachment_->owner,
       bind_to_owner([](segmented_log& log) { log.on_sync_done(); }));
@@ -472,11 +499,16 @@ void segmented_log::index_record(const pending_record& record, std::uint64_t off
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
+  if (unchecked_.empty() || write_job_->header)
+    unchecked_.push_back(
+        {write_job_->segment, write_job_->capacity, write_job_->header ? 0 : last_record_offset_});
+  last_record_offset_ = current_end_ - last_record_bytes(*write_job_);
   write_job_->records.clear();
   write_job_->header.reset();
   write_job_->previous_segment.reset();
   if (failure_) return;
   if (!write_job_->outcome) return fail(write_job_->outcome.error());
+  schedule_check();
   durable_ = writing_up_to_;
   has_unsynced_data_ = !write_job_->sync;
   if (has_unsynced_data_) {
@@ -497,6 +529,30 @@ void segmented_log::on_write_done() {
     auto callback = std::move(pending_votes_.front().callback);
     pending_votes_.pop_front();
     callback();
+  }
+}
+
+// -- checking the written segments
+
+void segmented_log::schedule_check() {
+  if (std::exchange(check_timer_armed_, true)) return;
+  clock_->after(segment_check_delay, attachment_->owner,
+                bind_to_owner([](segmented_log& log) { log.check_segments(); }));
+}
+
+/// Ignores disk errors, which the next write reports if they last.
+void segmented_log::check_segments() {
+  check_timer_armed_ = false;
+  for (const auto& each : std::exchange(unchecked_, {})) {
+    if (failure_ || !has_segment(each.name)) continue;
+    const auto job = std::make_shared<check_job>(check_job{files_, write_job_->marks, each});
+    executor_->run(
+        lane::bulk, [job] { job->run(); }, attachment_->owner,
+        bind_to_owner([job](segmented_log& log) {
+          if (!job->outcome && job->outcome.error().code == errc::corrupted &&
+              log.has_segment(job->segment.name))
+            log.fail(job->outcome.error());
+        }));
   }
 }
 

@@ -48,6 +48,10 @@ epoch highest_redo_generation(std::span<const std::byte> bytes, std::uint64_t se
 
 }  // namespace
 
+std::string redo_watermark_path(std::uint64_t number) {
+  return redo_directory + ("-" + std::to_string(number)) + ".watermark";
+}
+
 std::uint64_t redo_bytes(std::string_view directory, std::uint64_t data_bytes) {
   return redo_write_header_bytes + directory.size() + data_bytes;
 }
@@ -62,10 +66,19 @@ void add_to_batch(std::string& batch, const redo_write& write) {
   batch.append(reinterpret_cast<const char*>(write.data.data()), write.data.size());
 }
 
+redo_file::redo_file(disk& storage, segment_file file)
+    : file_(std::move(file)),
+      marks_(std::make_unique<watermark_writer>(storage, redo_watermark_path(file_.name.number))),
+      boot_id_(storage.boot_id()) {}
+
+watermark redo_file::mark_at(std::uint64_t end) const {
+  return {file_.name, end, file_.capacity, log_trust::intact, boot_id_};
+}
+
 result<redo_file> redo_file::create(disk& storage, const segment_name& name, std::uint64_t bytes) {
   auto created = create_segment(storage, redo_directory, name, bytes, preallocation::zeroed);
   if (!created) return created.error();
-  redo_file made{std::move(*created)};
+  redo_file made{storage, std::move(*created)};
   if (auto cleared = made.clear(); !cleared) return cleared.error();
   return made;
 }
@@ -82,10 +95,15 @@ status redo_file::append(std::string_view batch) {
   encode_record(record, {file_.seed, end_, end_}, buffer_.data());
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
   end_ += redo_record_stride(batch.size());
-  return mutant(bug::redo_not_synced) ? status{done{}} : file_.handle->sync();
+  if (mutant(bug::redo_not_synced)) return done{};
+  auto synced = file_.handle->sync();
+  if (synced) marks_->advance(mark_at(end_));
+  return synced;
 }
 
 status redo_file::clear() {
+  // The watermark falls first, because it must never be ahead of the file.
+  if (auto lowered = marks_->store(mark_at(0)); !lowered) return lowered;
   std::array<std::byte, segment_header_payload_bytes> payload{};
   segment_header header;
   header.number = file_.name.number;
@@ -111,7 +129,7 @@ result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const se
     if (!batch || batch->record.epoch != generation) continue;
     if (!decode_redo_batch(batch->record.payload, content.writes) || offset != expected)
       content.is_damaged = true;
-    expected = offset + redo_record_stride(batch->length);
+    content.end = expected = offset + redo_record_stride(batch->length);
   }
   return content;
 }

@@ -14,9 +14,13 @@
 /// generation therefore empties the file.
 ///
 /// A batch is appended only after the previous batch was synced. An invalid batch at the end is
-/// therefore a torn write, and an invalid batch before a valid batch is corruption.
+/// therefore a torn write, and an invalid batch before a valid batch is corruption. A
+/// watermark (watermark.hpp) tells a torn write from a lost end. The watermark lies outside the
+/// directory of the redo files, so it also reveals the loss of that directory. Its offset is 0
+/// while the file is empty.
 
 #include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/log/watermark.hpp"
 
 #include <string>
 #include <string_view>
@@ -26,6 +30,11 @@ namespace understudy {
 
 /// The directory of the redo log's files in a data directory.
 inline constexpr const char* redo_directory = "_redo";
+/// The files are numbered from 1 to this number.
+inline constexpr std::uint64_t redo_file_count = 2;
+
+/// Returns the path of the watermark of the redo file with the given number.
+std::string redo_watermark_path(std::uint64_t number);
 
 /// One write to a log segment. The views refer to memory of the creator.
 struct redo_write {
@@ -54,9 +63,12 @@ class redo_file {
   status clear();
 
  private:
-  explicit redo_file(segment_file file) : file_(std::move(file)) {}
+  redo_file(disk& storage, segment_file file);
+  watermark mark_at(std::uint64_t end) const;
 
   segment_file file_;
+  std::unique_ptr<watermark_writer> marks_;
+  std::uint64_t boot_id_;
   std::uint64_t generation_ = 0;
   std::uint64_t end_ = 0;
   std::vector<std::byte> buffer_;
@@ -66,6 +78,7 @@ class redo_file {
 struct redo_content {
   std::vector<redo_write> writes;  ///< In file order. The writes point into the file's bytes.
   bool is_damaged = false;         ///< True if a batch before the last batch is unreadable.
+  std::uint64_t end = 0;  ///< The offset after the last readable batch, or 0 if there is none.
 };
 
 /// Decodes the bytes of the redo file `name`. Fails only with `newer_format`.

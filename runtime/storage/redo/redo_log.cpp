@@ -105,14 +105,22 @@ void redo_log::append(half& target, const std::vector<write_job*>& jobs) {
     const auto data = job->run_without_sync();
     if (!job->outcome) continue;
     forget_previous_segment(*job);
-    target.logs[job->files->directory] = {job->files, job->target};
+    target.logs[job->files->directory] = {job->files, job->target, job->marks, job->end_mark()};
     add_to_batch(payload_, {job->files->directory, job->segment, job->offset, data});
   }
   if (payload_.empty()) return;
   const auto appended = target.file.append(payload_);
-  if (appended) return;
-  fail(appended.error());
-  for (auto* job : jobs) job->outcome = appended;
+  if (!appended) fail(appended.error());
+  for (auto* job : jobs) {
+    if (!appended) job->outcome = appended;
+    // Replay restores the writes to a segment, but not the segment. The watermark must therefore
+    // name a new segment at once, while its offset can wait for the checkpoint.
+    if (job->outcome && job->header)
+      (void)job->files->write_gate.enter([job]() -> status {
+        job->marks->advance(job->end_mark());
+        return done{};
+      });
+  }
 }
 
 /// Closes the redo log's handles of a full segment that `job` has synced. The handles would keep
@@ -165,7 +173,7 @@ void redo_log::create_files() {
 result<std::vector<redo_log::half>> redo_log::create_halves() const {
   if (auto made = make_log_directory(*disk_, redo_directory); !made) return made.error();
   std::vector<half> halves;
-  for (std::uint64_t number = 1; number <= 2; ++number) {
+  for (std::uint64_t number = 1; number <= redo_file_count; ++number) {
     auto created = redo_file::create(*disk_, {number, random_->next()}, file_bytes_);
     if (!created) return created.error();
     halves.push_back({std::move(*created)});
@@ -221,9 +229,11 @@ void redo_log::checkpoint() {
     const auto logs = each.logs;
     lock.unlock();
     status step = done{};
-    for (const auto& [directory, log] : logs)
-      if (step && log.unsynced_segment && !mutant(bug::redo_freed_before_checkpoint))
-        step = log.files->sync_for_checkpoint(*log.unsynced_segment);
+    for (const auto& [directory, log] : logs) {
+      if (!step || !log.unsynced_segment || mutant(bug::redo_freed_before_checkpoint)) continue;
+      step = log.files->sync_for_checkpoint(*log.unsynced_segment);
+      if (step) log.marks->advance(log.end_mark);
+    }
     if (step) step = each.file.clear();
     lock.lock();
     if (!step) return fail(step.error());

@@ -71,6 +71,8 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   struct log_with_redo {
     std::shared_ptr<log_files> files;
     std::shared_ptr<file> unsynced_segment;  ///< Null if the log has synced the segment itself.
+    std::shared_ptr<watermark_writer> marks;
+    watermark end_mark;  ///< The log's watermark once `unsynced_segment` is synced.
   };
   /// One of the two files, with the logs that have writes in the file.
   struct half {

@@ -58,27 +58,47 @@ bool is_readable_file(disk& storage, const std::string& path) {
   return opened && (*opened)->read_at(0, first_byte);
 }
 
-/// Marks each log in or below `directory` as a copy.
-status mark_logs_as_copies(disk& storage, const std::string& directory) {
+/// Lowers the trust in each log in or below `directory`.
+status distrust_logs(disk& storage, const std::string& directory, log_trust trust) {
   const auto names = storage.list(directory);
   if (!names) return is_readable_file(storage, directory) ? status{done{}} : names.error();
   const auto is_segment = [](const auto& name) { return segment_name::parse(name).has_value(); };
-  if (std::ranges::any_of(*names, is_segment)) return mark_log_as_copy(storage, directory);
+  if (std::ranges::any_of(*names, is_segment)) return distrust_log(storage, directory, trust);
   for (const auto& name : *names) {
     if (name == redo_directory || name == "lost+found") continue;
-    auto marked = mark_logs_as_copies(storage, directory.empty() ? name : directory + "/" + name);
+    auto marked = distrust_logs(storage, directory.empty() ? name : directory + "/" + name, trust);
     if (!marked) return marked;
   }
   return done{};
 }
 
-/// Deletes redo files durably. Syncs the directory even without files to delete, because a
-/// killed process may have left a deletion that is not durable yet.
-status remove_redo_files(disk& storage, const std::vector<std::string>& paths) {
-  for (const auto& path : paths)
-    if (auto removed = storage.remove(path); !removed) return removed;
+/// Deletes the redo log durably, the watermarks first. Syncs the directory even without files to
+/// delete, because a killed process may have left a deletion that is not durable yet.
+status remove_redo_files(disk& storage, const std::vector<segment_name>& names) {
+  bool needs_sync = !names.empty();
+  for (std::uint64_t number = 1; number <= redo_file_count; ++number) {
+    const auto removed = storage.remove(redo_watermark_path(number));
+    if (!removed && removed.error().code != errc::not_found) return removed;
+    needs_sync = needs_sync || removed;
+  }
+  if (needs_sync)
+    if (auto synced = storage.sync_directory(""); !synced) return synced;
+  for (const auto& name : names)
+    if (auto removed = storage.remove(path_in(redo_directory, name)); !removed) return removed;
   auto synced = storage.sync_directory(redo_directory);
   return !synced && synced.error().code == errc::not_found ? status{done{}} : synced;
+}
+
+/// Repeats the writes of one redo file. Returns false if the file lacks batches that were durable.
+result<bool> replay_redo_file(disk& storage, const segment_name& name, const watermark& mark) {
+  auto bytes = read_redo_file(storage, path_in(redo_directory, name));
+  if (!bytes) return bytes.error();
+  auto content = decode_redo_file(bytes->view(), name);
+  if (!content) return content.error();
+  if (auto repeated = repeat_writes(storage, content->writes); !repeated) return repeated.error();
+  if (mark.end == 0) return !content->is_damaged;
+  return !content->is_damaged && name.salt == mark.segment.salt && content->end >= mark.end &&
+         bytes->view().size() >= mark.capacity;
 }
 
 }  // namespace
@@ -86,23 +106,23 @@ status remove_redo_files(disk& storage, const std::vector<std::string>& paths) {
 result<redo_health> replay_redo_files(disk& storage) {
   const auto names = list_segments(storage, redo_directory);
   if (!names) return names.error();
-  std::vector<std::string> intact;
-  std::vector<std::string> damaged;
-  for (const auto& name : *names) {
-    const auto path = path_in(redo_directory, name);
-    auto bytes = read_redo_file(storage, path);
-    if (!bytes) return bytes.error();
-    auto content = decode_redo_file(bytes->view(), name);
-    if (!content) return content.error();
-    if (auto repeated = repeat_writes(storage, content->writes); !repeated) return repeated.error();
-    (content->is_damaged ? damaged : intact).push_back(path);
+  auto trust = log_trust::intact;
+  for (std::uint64_t number = 1; number <= redo_file_count; ++number) {
+    auto mark = read_watermark(storage, redo_watermark_path(number));
+    if (!mark) return mark.error();
+    result<bool> is_whole = mark->end == 0;
+    for (const auto& name : *names)
+      if (is_whole && name.number == number) is_whole = replay_redo_file(storage, name, *mark);
+    if (!is_whole) return is_whole.error();
+    if (*is_whole) continue;
+    const bool is_same_boot = mark->boot_id != 0 && mark->boot_id == storage.boot_id();
+    trust = std::max(trust, is_same_boot ? log_trust::doubted : log_trust::lost_end);
   }
-  if (auto removed = remove_redo_files(storage, intact); !removed) return removed.error();
-  if (damaged.empty()) return redo_health::intact;
-  // The damaged files are deleted last, so that a crash cannot leave a log without the mark.
-  if (auto marked = mark_logs_as_copies(storage, ""); !marked) return marked.error();
-  if (auto removed = remove_redo_files(storage, damaged); !removed) return removed.error();
-  return redo_health::damaged;
+  // The files are deleted last, so that a crash cannot leave a log that is wrongly trusted.
+  if (trust != log_trust::intact)
+    if (auto marked = distrust_logs(storage, "", trust); !marked) return marked.error();
+  if (auto removed = remove_redo_files(storage, *names); !removed) return removed.error();
+  return trust == log_trust::intact ? redo_health::intact : redo_health::damaged;
 }
 
 }  // namespace understudy

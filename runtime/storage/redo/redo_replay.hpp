@@ -9,9 +9,10 @@
 /// includes the salt that seeds the segment's checksums. Writes to a log that was since compacted,
 /// deleted or replaced are therefore dropped.
 ///
-/// A damaged redo log does not tell which logs have lost writes. Replay then marks every log of the
-/// data directory as a copy (is_log_copied()), so that each replica catches up before the replica
-/// counts toward quorums again.
+/// A damaged or missing redo log does not tell which logs have lost writes. Replay then distrusts
+/// every log of the data directory (watermark.hpp), so that each replica catches up before it
+/// counts toward quorums again. Unless the machine has rebooted, the segments most likely still
+/// have the writes, so the logs only count as copies.
 
 #include "runtime/ports/disk.hpp"
 

@@ -216,9 +216,9 @@ TEST(DescriptorBudget, NamesTheLimitThatSuffices) {
   const auto refused = plan_descriptors(1024, demand);
   ASSERT_FALSE(refused);
   EXPECT_THAT(refused.error().text,
-              testing::HasSubstr("is 1024, but 256 partitions need at least 1310"));
-  EXPECT_FALSE(plan_descriptors(1309, demand));
-  EXPECT_TRUE(plan_descriptors(1310, demand));
+              testing::HasSubstr("is 1024, but 256 partitions need at least 1583"));
+  EXPECT_FALSE(plan_descriptors(1582, demand));
+  EXPECT_TRUE(plan_descriptors(1583, demand));
 }
 
 // redis/redis#618: the connections of a vanished machine stay open for hours.

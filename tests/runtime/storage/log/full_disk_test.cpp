@@ -35,7 +35,7 @@ TEST_F(FullDisk, IsDetectedOneSegmentInAdvance) {
 }
 
 TEST_F(FullDisk, QueuesEntriesUntilSpaceIsAvailable) {
-  image.capacity(8192);
+  image.capacity(10'000);
   fill(10);
   EXPECT_TRUE(log->is_full());
   EXPECT_FALSE(log->is_idle());
@@ -59,7 +59,7 @@ TEST_F(FullDisk, LeavesNoPartiallyAllocatedSegment) {
   image.capacity(10'000);
   fill(10);
   EXPECT_THAT(files(), SizeIs(2));
-  EXPECT_LE(image.used_bytes(), 8192u);
+  EXPECT_LT(image.used_bytes(), 8192u + 512) << "two segments and the watermark";
 }
 
 TEST_F(FullDisk, IsRetriedWhenTheNextOwnerAttaches) {

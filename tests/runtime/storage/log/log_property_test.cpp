@@ -240,6 +240,7 @@ class random_run : simulated_log {
   }
 
   void compare(const content& durable_entries) {
+    EXPECT_FALSE(*is_log_copied(*disk, directory)) << "a crash has raised a false alarm";
     auto found = read_contents();
     auto begin = found;
     if (found.last() >= durable_entries.last() && found.base <= durable_entries.last())

@@ -53,7 +53,9 @@ TEST_F(Recovery, TruncatesAWholeGroupIfItsFirstRecordIsTorn) {
   append(1, "x");
   append(1, "y");
   run();
-  // x and y belong to one group commit. Corrupt x, the group's first record.
+  // x and y belong to one group commit. Corrupt x, the group's first record. A real tear would
+  // not have moved the watermark.
+  ASSERT_TRUE(disk->remove(watermark_path(directory)) && disk->sync_directory(directory));
   auto second = end + log_record_bytes(9);
   ASSERT_TRUE(image.corrupt_byte(path(0), second + record_header_bytes));
   lose_power();

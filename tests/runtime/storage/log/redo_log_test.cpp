@@ -1,6 +1,7 @@
 // Tests the redo log with several change logs on one simulated disk.
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 
@@ -51,6 +52,8 @@ class node_with_redo_log {
       EXPECT_NE(opened.error().code, errc::corrupted) << opened.error().text;
       return false;
     }
+    const auto lost_end = describe_lost_end(*disk, one.directory);
+    if (lost_end && *lost_end) events->all += "damaged: " + **lost_end + "\n";
     if (!compare(one)) one.log.reset();
     if (!one.log) return false;
     one.has_failed = false;
@@ -195,8 +198,9 @@ void for_many_disks(const std::function<void(node_with_redo_log&)>& scenario) {
 
 TEST_F(RedoLog, OneSyncServesAllWaitingLogs) {
   start();
+  write_to_all();  // The first batch of a file also syncs the file's watermark.
   EXPECT_EQ(syncs_of([this] { write_to_all(); }), 1u);
-  for (const auto& each : logs) EXPECT_EQ(each.durable, 2u);
+  for (const auto& each : logs) EXPECT_EQ(each.durable, 3u);
 }
 
 TEST_F(RedoLog, SingleAndLargeWritesSyncTheirOwnSegments) {
@@ -208,7 +212,7 @@ TEST_F(RedoLog, SingleAndLargeWritesSyncTheirOwnSegments) {
   append(logs[0], 300'000);
   append(logs[1]);
   append(logs[2]);
-  EXPECT_EQ(syncs_of([this] { run(); }), 2u);
+  EXPECT_EQ(syncs_of([this] { run(); }), 3u) << "a segment, the redo file, and its watermark";
   EXPECT_EQ(redo_writes(), 2u);
 }
 
@@ -268,7 +272,8 @@ TEST_F(RedoLog, AToolWithoutARedoLogObjectReplaysTheRedoLog) {
 TEST_F(RedoLog, ReplayDoesNotOverwriteWhatFollowsACut) {
   start();
   write_to_all();
-  // Damage the second entry, so that reopening the log cuts the entry off.
+  // Damage the second entry, so that reopening the log cuts the entry off as a torn write.
+  ASSERT_TRUE(image.remove(watermark_path(logs[0].directory)));
   ASSERT_TRUE(image.corrupt_byte(first_segment(logs[0]), segment_header_bytes + 96 + 60));
   logs[0].durable = 1;
   ASSERT_TRUE(open(logs[0]));
@@ -344,6 +349,53 @@ TEST_F(RedoLog, ADamagedRedoLogMakesEveryLogCountAsACopy) {
     EXPECT_FALSE(*is_log_copied(*node.disk, node.logs[0].directory));
     return;
   }
+}
+
+// After a power failure, the redo log may hold the only copy of the newest writes.
+TEST_F(RedoLog, ALostRedoLogDoesNotPassForAnEmptyOne) {
+  using damage = std::function<void(node_with_redo_log&)>;
+  const auto resize = [](node_with_redo_log& node, std::vector<std::uint64_t> sizes) {
+    const auto opened = node.disk->open(node.first_redo_file(), open_mode::read_write);
+    for (const auto size : sizes) ASSERT_TRUE((*opened)->truncate(size));
+  };
+  const std::vector<damage> damages{
+      [&](auto& node) { resize(node, {0}); }, [&](auto& node) { resize(node, {1024}); },
+      [&](auto& node) {
+        resize(node, {0, 8192});
+      },
+      [](auto& node) { ASSERT_TRUE(node.image.remove(node.first_redo_file())); },
+      [](auto& node) { ASSERT_TRUE(node.image.rename(redo_directory, "lost+found")); }};
+  for (const auto& apply : damages)
+    for_many_disks([&](node_with_redo_log& node) {
+      node.write_to_all(5);
+      node.lose_power();
+      apply(node);
+      ASSERT_TRUE(node.options.redo->flush(""));
+      for (const auto& each : node.logs)
+        EXPECT_TRUE(*describe_lost_end(*node.disk, each.directory));
+    });
+}
+
+TEST_F(RedoLog, ReplayRestoresTheZeroedEndOfASegment) {
+  start();
+  write_to_all(5);
+  kill();
+  ASSERT_TRUE(write_zeros(**disk->open(first_segment(logs[0]), open_mode::read_write), 300, 8192));
+  ASSERT_TRUE(open_all());
+  EXPECT_FALSE(*is_log_copied(*disk, logs[0].directory));
+}
+
+TEST_F(RedoLog, ACheckpointAdvancesTheWatermarks) {
+  start();
+  write_to_all(5);
+  for (auto& each : logs) each.log.reset();
+  run();
+  kill();
+  ASSERT_TRUE(write_zeros(**disk->open(first_segment(logs[0]), open_mode::read_write), 300, 8192));
+  logs[0].durable = 0;
+  ASSERT_TRUE(open_all());
+  EXPECT_TRUE(*describe_lost_end(*disk, logs[0].directory));
+  EXPECT_FALSE(*describe_lost_end(*disk, logs[1].directory));
 }
 
 TEST_F(RedoLog, AFaultyReadDoesNotDiscardTheRedoLog) {

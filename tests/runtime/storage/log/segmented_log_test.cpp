@@ -59,13 +59,14 @@ TEST_F(SegmentedLog, WritesOnlyIntoReservedSpace) {
 
 TEST_F(SegmentedLog, ReportsDurabilityOnlyAfterTheSync) {
   append(1, "a");
-  jobs->run_one(lane::bulk);
+  run();
+  append(1, "b");
   auto syncs = image.stats().syncs;
   jobs->run_job(lane::log);
   EXPECT_EQ(image.stats().syncs, syncs + 1);
-  EXPECT_EQ(durable, 0u);
-  jobs->deliver_completion();
   EXPECT_EQ(durable, 1u);
+  jobs->deliver_completion();
+  EXPECT_EQ(durable, 2u);
 }
 
 TEST_F(SegmentedLog, TruncatesAcrossSegments) {

@@ -53,9 +53,11 @@ class simulated_log {
     if (!ended) ADD_FAILURE() << ended.error().text;
     return all;
   }
+  /// Returns the names of the segments.
   std::vector<std::string> files() {
-    auto names = disk->list(directory);
-    return names ? *names : std::vector<std::string>{};
+    auto names = image.list(directory);
+    std::erase_if(names, [](const auto& name) { return !name.ends_with(".log"); });
+    return names;
   }
   std::string path(std::size_t file) { return directory + "/" + files().at(file); }
 

@@ -16,6 +16,7 @@ using k = fault_kind;
 // only on request. The reasons include:
 // - `upgrade` needs a second program from the test.
 // - `fail_reads` and `flip_bits` look like a lost disk to the log.
+// - `damage_file` can hit a file without which the node refuses to start.
 // - `disk_rollback` is undetectable if no peer has seen the node's later writes.
 // - `hold_large` has no effect on most services, which send no large frames.
 constexpr std::array<fault_traits, fault_kind_count> fault_table{{
@@ -51,6 +52,7 @@ constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::fail_syncs, "fail_syncs", 1, unbounded, 0, 1, 0, 1},
     {k::fail_reads, "fail_reads", 1, unbounded, 0, 1, 0, 0},
     {k::flip_bits, "flip_bits", 1, unbounded, 0, 1, 0, 0},
+    {k::damage_file, "damage_file", 1, 1, 0, -1, 0, 0},
     {k::clock_jump, "clock_jump", 1, unbounded, -1000 * day_ms, 1000 * day_ms, 0, 1},
     {k::clock_drift, "clock_drift", 1, unbounded, -999'000, 1e6, 0, 1},
     {k::change_address, "change_address", 1, 1, 0, -1, 0, 0},

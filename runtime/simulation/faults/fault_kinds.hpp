@@ -61,6 +61,9 @@ enum class fault_kind : std::uint8_t {
   fail_syncs,   ///< Each sync fails with probability `amount`, and the unsynced writes may be lost.
   fail_reads,   ///< Each read fails with probability `amount`.
   flip_bits,    ///< Each read returns one flipped bit with probability `amount`.
+  /// A random stored file of `nodes[0]` gets a flipped bit or a run of zeros, is cut short, or is
+  /// deleted. At the end of the fault, the node is killed and restarts, and so reads its files.
+  damage_file,
   // -- Clock faults, applied to each of `nodes`.
   /// The wall clock jumps by `amount` ms. The end of the fault does not undo the jump.
   clock_jump,

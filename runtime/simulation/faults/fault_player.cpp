@@ -1,5 +1,6 @@
 #include "runtime/simulation/faults/fault_player.hpp"
 
+#include "runtime/simulation/faults/file_damage.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/world.hpp"
 
@@ -72,6 +73,18 @@ undo_action clone_disk(world& sim, node& from, node& to) {
   return [&to] { to.start(); };
 }
 
+undo_action damage_stored_file(world& sim, node& target) {
+  if (!sim.may_lose_disk(target.name())) return {};
+  auto random = sim.seeds().stream("damage/" + std::to_string(sim.event_count()));
+  const auto damage = damage_random_file(target.disk(), random);
+  if (!damage) return {};
+  sim.log_event("on " + target.name() + ", " + to_string(*damage));
+  return [&target] {
+    target.kill();
+    target.start();
+  };
+}
+
 /// Restarts the node at a new address. Of two nodes, the node with the smaller name dials
 /// (runtime/net/links/link_hello.hpp), so only the links to nodes with smaller names are cut.
 undo_action change_address(world& sim, node& target, duration length) {
@@ -140,6 +153,7 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::replace: return replace_disk(sim, target);
     case fault_kind::restore_backup: return restore_disk(sim, target, true);
     case fault_kind::disk_rollback: return restore_disk(sim, target, false);
+    case fault_kind::damage_file: return damage_stored_file(sim, target);
     case fault_kind::change_address: return change_address(sim, target, f.lasts);
     case fault_kind::foreign_cluster:
       sim.foreign().start(target);

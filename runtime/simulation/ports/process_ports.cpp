@@ -17,7 +17,7 @@ class clock_port final : public understudy::clock {
   explicit clock_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
 
   time_point now() const override {
-    return incarnation_->alive ? incarnation_->clock->now() : incarnation_->died_at;
+    return incarnation_->alive ? incarnation_->clock->take_reading() : incarnation_->died_at;
   }
   std::int64_t wall_ms() const override {
     return incarnation_->alive ? incarnation_->clock->wall_ms() : clock_state::wall_start_ms;

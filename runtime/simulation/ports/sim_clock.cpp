@@ -21,6 +21,12 @@ time_point clock_state::now() const {
   return time_point{anchor_local_ + elapsed()};
 }
 
+time_point clock_state::take_reading() {
+  const auto reading = now();
+  anchor_local_ += step_per_reading_;
+  return reading;
+}
+
 std::int64_t clock_state::wall_ms() const {
   return wall_start_ms + (anchor_wall_ + elapsed()).count() / million;
 }

@@ -30,9 +30,15 @@ class clock_state {
   void set_drift(std::int64_t ppm);
   /// Moves the wall clock by `offset`. The monotonic clock is unaffected.
   void jump(std::chrono::milliseconds offset);
+  /// Advances the monotonic clock by `step` whenever the node reads it. By default, a simulated
+  /// clock stands still within a handler, which hides code that expects two readings to be equal.
+  void set_step_per_reading(duration step) { step_per_reading_ = step; }
   /// Removes the drift and resets the wall clock to the correct time.
   void heal();
 
+  /// Returns now() for the node's own code, and then applies set_step_per_reading().
+  /// @internal
+  time_point take_reading();
   /// Resets the monotonic clock to `uptime`, as after a reboot.
   /// @internal
   void boot(duration uptime);
@@ -49,6 +55,7 @@ class clock_state {
   /// extrapolated. Relative to the start of the simulation.
   duration anchor_wall_{0};
   std::int64_t drift_ppm_ = 0;
+  duration step_per_reading_{0};
 };
 
 }  // namespace understudy::sim

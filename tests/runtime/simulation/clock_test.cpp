@@ -31,6 +31,14 @@ struct SimulatedClock : testing::Test {
   }
 };
 
+TEST_F(SimulatedClock, CanAdvanceWithEachReading) {
+  EXPECT_EQ(now("a"), now("a"));
+  sim.node("a").clock().set_step_per_reading(1ns);
+  const auto first = now("a");
+  EXPECT_EQ(now("a"), first + 1ns);
+  EXPECT_EQ(fires_after("a", 1s), 1s);
+}
+
 TEST_F(SimulatedClock, DiffersBetweenNodesAndBetweenIncarnations) {
   EXPECT_NE(now("a"), now("b"));
   const auto before = now("a");

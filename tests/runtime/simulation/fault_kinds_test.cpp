@@ -1,5 +1,6 @@
 /// Tests the effect of each fault kind in simulation, and that the effect ends with the fault.
 
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/runtime/simulation/toy.hpp"
 
@@ -239,6 +240,27 @@ TEST(FaultKind, DiskFaultFailsOnlyItsOwnOperation) {
     sim.run_for(60ms);
     EXPECT_EQ(use_disk(sim), (std::array{ok, ok, ok})) << to_string(each.kind);
   }
+}
+
+TEST(FaultKind, DamageToAFileIsOfEachKindAndSurvivesAPowerFailure) {
+  const std::string intact(2000, 'x');
+  std::set<std::string> kinds;
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    simulation sim{{.nodes = {"a"}, .seed = seed}, toy::scripted_program({})};
+    auto& node = sim.node("a");
+    ASSERT_TRUE(replace_file(*node.context()->ports.disk, "f", intact));
+    sim.play({{{0s, 100ms, fault_kind::damage_file, {"a"}}}, 100ms});
+    sim.run_for(200ms);
+    EXPECT_EQ(node.start_count(), 2u);
+    node.restart();
+    const auto read = read_whole_file(*node.context()->ports.disk, "f", 1u << 20);
+    ASSERT_TRUE(!read || *read != intact) << "seed " << seed;
+    kinds.insert(!read                            ? "deleted"
+                 : read->size() < intact.size()   ? "cut"
+                 : read->find('\0') != read->npos ? "zeroed"
+                                                  : "flipped");
+  }
+  EXPECT_EQ(kinds.size(), 4u);
 }
 
 TEST(FaultKind, AppliesToEveryListedNode) {

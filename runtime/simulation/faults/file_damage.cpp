@@ -1,0 +1,95 @@
+#include "runtime/simulation/faults/file_damage.hpp"
+
+#include "runtime/simulation/ports/sim_file.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+namespace understudy::sim {
+
+namespace {
+
+struct damage_target {
+  std::string path;
+  /// The bytes up to the last one that is not zero. Damage to preallocated space rarely matters.
+  std::uint64_t written_bytes;
+};
+
+std::uint64_t written_bytes_of(const stored_file& file) {
+  std::vector<std::byte> bytes(file.current.size());
+  (void)file.current.read(0, bytes);
+  while (!bytes.empty() && bytes.back() == std::byte{0}) bytes.pop_back();
+  return bytes.size();
+}
+
+void list_damage_targets(const disk_image& disk, const std::string& directory,
+                         std::vector<damage_target>& found) {
+  for (const auto& name : disk.list(directory)) {
+    const auto path = directory.empty() ? name : directory + "/" + name;
+    if (const auto file = disk.find(path))
+      found.push_back({path, written_bytes_of(*file)});
+    else
+      list_damage_targets(disk, path, found);
+  }
+}
+
+/// Picks a random file or, as often, the file of a random byte. The first way reaches the many
+/// small manifests, and the second way the few files that hold the records.
+damage_target pick_damage_target(const std::vector<damage_target>& files, random_stream& random) {
+  std::uint64_t total = 0;
+  for (const auto& each : files) total += each.written_bytes;
+  if (total == 0 || random.bernoulli(0.5)) return files[random.between(0, files.size() - 1)];
+  auto file = files.begin();
+  for (auto byte = random.between(0, total - 1); byte >= file->written_bytes; ++file)
+    byte -= file->written_bytes;
+  return *file;
+}
+
+/// Changes both the cached and the durable bytes. Unsynced writes that reach the disk later may
+/// repair the damage.
+void overwrite_stored_bytes(stored_file& file, const file_damage& damage, std::uint64_t zeros) {
+  for (auto* bytes : {&file.current, &file.durable}) {
+    if (damage.offset >= bytes->size()) continue;
+    if (damage.how == file_damage::kind::cut)
+      bytes->resize(damage.offset);
+    else
+      bytes->zero(damage.offset, std::min(zeros, bytes->size() - damage.offset));
+  }
+}
+
+}  // namespace
+
+std::string to_string(const file_damage& damage) {
+  if (damage.how == file_damage::kind::deleted) return damage.path + " is deleted";
+  constexpr std::array verbs{"flipped", "cut", "zeroed"};
+  return fmt::format("{} is {} at byte {}", damage.path,
+                     verbs.at(static_cast<std::size_t>(damage.how)), damage.offset);
+}
+
+std::optional<file_damage> damage_random_file(disk_image& disk, random_stream& random) {
+  using enum file_damage::kind;
+  std::vector<damage_target> files;
+  list_damage_targets(disk, "", files);
+  if (files.empty()) return std::nullopt;
+  const auto [path, written_bytes] = pick_damage_target(files, random);
+  const auto how = std::array{flipped, cut, zeroed, deleted}.at(random.between(0, 3));
+  if (how == deleted || written_bytes == 0) {
+    (void)disk.remove(path);
+    disk.sync_directory(parent_of(path));
+    return file_damage{deleted, path};
+  }
+  const file_damage damage{how, path, random.between(0, written_bytes - 1)};
+  auto& file = *disk.find(path);
+  if (how == flipped) {
+    (void)disk.corrupt_byte(path, damage.offset);
+  } else {
+    if (how == cut) (void)disk.truncate(file, damage.offset);  // Also frees the space.
+    overwrite_stored_bytes(file, damage, random.bernoulli(0.5) ? 512 : written_bytes);
+  }
+  return damage;
+}
+
+}  // namespace understudy::sim

@@ -208,6 +208,13 @@ const cell* cell_map::find(std::string_view id) const {
   return it != cells_.end() && it->id == id ? &*it : nullptr;
 }
 
+const sibling* cell_map::newest_version(std::string_view id) const {
+  const auto* found = find(id);
+  if (found == nullptr || found->siblings.empty())
+    found = find(std::string{fallback_prefix}.append(id));
+  return found == nullptr || found->siblings.empty() ? nullptr : &found->siblings.front();
+}
+
 cell& cell_map::get_or_insert(std::string_view id) {
   const auto it = std::ranges::lower_bound(cells_, id, {}, &cell::id);
   return it != cells_.end() && it->id == id ? *it : *cells_.insert(it, cell{id});
@@ -329,6 +336,7 @@ std::vector<write_effect> effects_of(const change& record_change) {
   std::vector<write_effect> effects;
   for (const auto& each : decoded->changes) {
     if (!writes(each) || (each.value->empty() && !each.id.empty())) continue;
+    if (each.id.starts_with(fallback_prefix)) continue;
     const auto fields = each.id == lww_cell_id ? changed_fields(*each.value) : std::nullopt;
     if (!fields) effects.push_back({std::string{each.id}, change_kind::put});
     for (const auto number : fields.value_or(field_numbers{})) {

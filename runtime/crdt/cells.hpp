@@ -133,6 +133,12 @@ struct cell_delta {
 constexpr std::string_view lww_cell_id{"\0\0", 2};
 /// Id of the cell that holds the renewals of a record (see renewal.hpp).
 constexpr std::string_view renewal_cell_id{"\0", 1};
+/// Starts the id of a counter within a map entry (see crdt_codec.cpp).
+constexpr std::string_view entry_counter_prefix{"\xff\xfe"};
+/// Starts the id of a fallback cell. The id of the cell that it stands in for follows. A fallback
+/// repeats a value that a write has only read, and counts only while that cell has no version. A
+/// fallback thus never overwrites a concurrent change, and is never a lost write.
+constexpr std::string_view fallback_prefix{"\xff\xff"};
 
 using field_numbers = std::vector<std::uint64_t>;
 /// Returns the numbers of the fields that a write changed, given the value that the write stored in
@@ -147,7 +153,7 @@ struct write_effect {
   change_kind kind;  ///< Never change_kind::merge.
 };
 /// Returns the effects of a change that a concurrent write could overwrite. Counter increments, set
-/// elements and renewals are omitted, because a concurrent write never undoes them.
+/// elements, fallbacks and renewals are omitted, because a concurrent write never undoes them.
 std::vector<write_effect> effects_of(const change& record_change);
 /// Returns true if a write to one of the two write_effect paths can overwrite a write to the other
 /// path.
@@ -171,6 +177,9 @@ class cell_map {
   const std::vector<cell>& items() const { return cells_; }
   std::vector<cell>& items() { return cells_; }
   const cell* find(std::string_view id) const;
+  /// Returns the newest version of the cell `id`, or else of its fallback cell, or else null. The
+  /// siblings must be sorted newest first.
+  const sibling* newest_version(std::string_view id) const;
   /// Returns the cell with this id, inserting an empty cell if necessary. drop_empty() removes the
   /// cell again if the cell stays empty.
   cell& get_or_insert(std::string_view id);

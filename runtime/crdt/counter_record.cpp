@@ -69,16 +69,23 @@ bool holds_numbers(const merge_plan& plan, std::string_view record) {
 
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                                 const cell_map& record_cells) {
-  record_message written{base_record};
   small_message_builder builder;
-  builder.setRoot(written.as(plan.type));
+  // Without a base record, the cells may come from a version that merges the type field by field.
+  if (const auto* lww = base_record ? nullptr : record_cells.find(lww_cell_id))
+    (void)merge_lww_fields(plan, lww->siblings, builder);
+  else
+    builder.setRoot(record_message{base_record}.as(plan.type));
   auto record = builder.getRoot<capnp::DynamicStruct>(plan.type);
   for (const auto& merged : plan.merged_fields) {
     if (merged.kind != merge_kind::counter) continue;
-    const auto* cell = record_cells.find(cell_id(merged.field));
-    const auto base = counter_value(record.asReader().get(merged.field));
-    if (cell == nullptr || !base) continue;  // A non-numeric value cannot be incremented.
-    set_counter_value(cell->counter_value(*base), merged.field, record);
+    const auto id = cell_id(merged.field);
+    const auto* cell = record_cells.find(id);
+    auto base = counter_value(record.asReader().get(merged.field));
+    if (!base) continue;  // A non-numeric value cannot be incremented.
+    const auto* written = base_record ? nullptr : record_cells.newest_version(id);
+    if (written != nullptr) base = decode_counter_base(written->value);
+    if (cell != nullptr || written != nullptr)
+      set_counter_value(cell != nullptr ? cell->counter_value(*base) : *base, merged.field, record);
   }
   return to_bytes(builder);
 }

@@ -17,6 +17,18 @@
 /// A write that stores a record unchanged adds and removes no set element or map entry. The codec
 /// cannot tell which element the handler added again, and adding all elements would undo every
 /// concurrent removal.
+///
+/// Each counter in a map entry has a cell of its own, and the entry's cell holds the other fields.
+/// A removal resets the increments that it has observed (the reset-remove of Riak's maps). Suppose
+/// that an entry counts 5. Node a removes it, while node b adds 2 and node c changes its label. The
+/// increment must keep the entry alive against node a, but must not undo the label of node c. Node
+/// b therefore repeats the entry in a fallback cell (cells.hpp). The result counts 2, and has the
+/// label of node c, or without that write the label that node b has read.
+///
+/// A value that was stored before its field had an annotation is *unsplit*: it lies within the
+/// whole record, the shared cell or a map entry. The next write moves it into a fallback cell, and
+/// records only its own change as an operation. Two replicas can thus split one record
+/// concurrently.
 
 #include "runtime/crdt/cells.hpp"
 #include "runtime/crdt/merge_plan.hpp"
@@ -45,6 +57,9 @@ struct record_write {
 /// Returns the id of a field's cell. The cell id of a set element or map entry is this id followed
 /// by the element's key.
 std::string cell_id(capnp::StructSchema::Field field);
+
+/// Returns the number in a version of a counter cell, to which the increments are added.
+std::int64_t decode_counter_base(std::string_view value);
 
 /// Reads a serialized record through Cap'n Proto's dynamic API. A missing record (nullopt) reads as
 /// the default values of the type.

@@ -53,6 +53,10 @@ struct field_timestamps {
   }
 };
 
+/// The timestamp of a field that no write has set yet, so that any change of the field wins. The
+/// encoding reserves 0.
+inline constexpr hlc_timestamp unset_field_timestamp{1};
+
 /// Merges the concurrent versions (`siblings`) of a record's last-write-wins fields, keeping the
 /// newest value of each field, and sets the root of `out` to the result. `siblings` must be sorted
 /// newest first. If `siblings` is empty, all fields get their default values. Returns the timestamp

@@ -4,8 +4,9 @@
 /// set (see understudy/merge.capnp). The application can also supply a function that merges whole
 /// records.
 ///
-/// Plans are built once per service. An unsupported annotation, such as a counter on a list, is
-/// rejected with an error that names the field.
+/// Plans are built once per service. An annotation either takes effect, or is rejected with an
+/// error that names the field. It takes effect on the record's struct and on that struct's own
+/// fields. The only nesting is a counter in the entries of a map.
 
 #include <understudy/error.hpp>
 #include <understudy/service.hpp>
@@ -40,7 +41,8 @@ struct merge_plan {
   struct merged_field {
     capnp::StructSchema::Field field;
     merge_kind kind;
-    std::optional<capnp::StructSchema::Field> key = {};  ///< For a map: the entries' key field.
+    std::optional<capnp::StructSchema::Field> key = {};     ///< For a map: the entries' key field.
+    std::vector<capnp::StructSchema::Field> counters = {};  ///< For a map: the entries' counters.
   };
 
   capnp::StructSchema type;
@@ -56,7 +58,7 @@ struct merge_plan {
   bool is_counter_record = false;
   std::optional<capnp::StructSchema::Field> expiry_field = {};
   /// The application's function that merges concurrent versions of a record, or null. Allowed only
-  /// if the record type has no counter, set or map fields.
+  /// if the record type has no annotation other than an expiry time.
   record_merger custom_merge = nullptr;
 
   /// Returns true if plain last-write-wins on the whole record is sufficient.
@@ -64,6 +66,7 @@ struct merge_plan {
     return !uses_cells && !is_counter_record && !expiry_field && !custom_merge;
   }
 
+  /// Fails with invalid_input if an annotation of `type`, or of a type within it, has no effect.
   static result<merge_plan> from_schema(capnp::StructSchema type);
 };
 

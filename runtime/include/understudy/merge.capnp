@@ -13,6 +13,9 @@
 #     notes @3 :List(Note) $Merge.map("id"); # Notes merge individually, keyed by the field `id`.
 #   }
 #
+# Annotations belong on a record's own struct and fields. The only nesting is a counter in the
+# entries of a map. A program with an annotation anywhere else in a record refuses to start.
+#
 # Handlers see sets and maps sorted by key. Never remove an annotation after records were written
 # with the annotation, because the merged fields of those records would become unreadable.
 
@@ -27,10 +30,11 @@ annotation set @0x9c05e8d1427fb36a (field) :Void;
 # Merges a List of Text, Data or integers as an add-wins observed-remove set.
 
 annotation map @0xb86d2f4ea1907c53 (field) :Text;
-# Merges a List of structs as a map. The argument names the struct's key field.
+# Merges a List of structs as a map. The argument names the struct's key field. Further Int64 fields
+# of that struct may be counters. A removal cancels only the increments that it has observed.
 
 annotation fields @0xf27c9b1e5d80a436 (struct) :Void;
-# Merges a struct by last-write-wins per field, even if no field is a counter, set or map.
+# Merges a record by last-write-wins per field, even if no field is a counter, set or map.
 
 annotation expires @0xa93e60d7c1f42b58 (field) :Void;
 # Marks an Int64 as the record's expiry time, in milliseconds since 1970 (0 means never). Among

@@ -125,8 +125,9 @@ class articles : public random_replicas {
     record<merges::Article> target{view, built.key};
     if (!model_is_exact(at)) return;
     ASSERT_EQ(text_of(target), before.text());
-    built.title = before.exists ? before.title : timestamped_field{"", timestamp.value};
-    built.author = before.exists ? before.author : timestamped_field{"", timestamp.value};
+    // The write that creates a record is older than any change of the fields that it leaves alone.
+    built.title = before.exists ? before.title : timestamped_field{"", 1};
+    built.author = before.exists ? before.author : timestamped_field{"", 1};
     change_one(target, before, timestamp.value, built);
     target.flush();
     if (!view.has_changes()) return;

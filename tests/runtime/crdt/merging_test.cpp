@@ -1,6 +1,8 @@
 // Unit tests for the merge rules that a user declares (annotations, merge functions, siblings). The
 // tests check which values handlers read after concurrent writes on two replicas.
 #include "runtime/crdt/request_view.hpp"
+#include "runtime/service/hidden_keys.hpp"
+#include "tests/runtime/crdt/polls.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -42,6 +44,10 @@ class two_leaders {
     batches_.emplace_back();
     entry_batch_writer{batches_.back()}.add(created);
     apply_batch(one, batches_.back());
+  }
+  /// Replaces the program on both replicas.
+  void upgrade(const service& s) {
+    plans_ = *merge_plans::from_service(s, conflict_policy::newest);
   }
   void sync() {
     for (auto& one : nodes_)
@@ -165,12 +171,118 @@ TEST(Merging, WriteReportsThePathsThatItChanged) {
   const auto author = parts([](auto article) { article.setAuthor("3"); });
   const auto note = parts([](auto article) { article.initNotes(1)[0].setText("4"); });
   for (const auto* each : {&created, &title, &author, &note}) ASSERT_EQ(each->size(), 1u);
-  EXPECT_TRUE(paths_overlap(created[0], title[0])) << "the creating write covers all fields";
+  EXPECT_TRUE(paths_overlap(created[0], title[0]));
+  EXPECT_FALSE(paths_overlap(created[0], author[0])) << "the first write has not set the author";
   EXPECT_TRUE(paths_overlap(title[0], title[0]));
   EXPECT_FALSE(paths_overlap(title[0], author[0]));
   EXPECT_FALSE(paths_overlap(note[0], created[0]));
   EXPECT_TRUE(parts([](auto article) { article.setReads(7); }).empty())
       << "an increment has no path";
+}
+
+TEST(Merging, FirstWritesKeepTheFieldsThatTheyHaveNotSet) {
+  two_leaders both{service_with_record<merges::Person>()};
+  both.run_at<merges::Person>(0, [](auto& person) { person.edit().setName("Ann"); });
+  both.run_at<merges::Person>(1, [](auto& person) { person.edit().setCity("Oslo"); });
+  both.sync();
+  for (const int each : {0, 1})
+    both.run_at<merges::Person>(each, [](auto& person) {
+      EXPECT_STREQ(kj::str(person.read()).cStr(), R"((name = "Ann", city = "Oslo"))");
+    });
+}
+
+template <class Poll = merges::Poll>
+void change_poll(two_leaders& both, int at,
+                 const std::function<void(merges::poll_value&)>& change) {
+  both.run_at<Poll>(at, [&](auto& poll) {
+    auto tallies = merges::read_poll(poll.read());
+    change(tallies);
+    merges::write_poll(tallies, poll.edit());
+  });
+}
+
+void expect_poll(two_leaders& both, const std::string& expected) {
+  both.sync();
+  for (const int each : {0, 1})
+    both.run_at<merges::Poll>(each, [&](auto& poll) {
+      EXPECT_EQ(merges::describe_poll(merges::read_poll(poll.read())), expected);
+    });
+}
+
+TEST(Merging, RemovalOfAMapEntryKeepsOnlyTheConcurrentIncrements) {
+  two_leaders both{service_with_record<merges::Poll>()};
+  change_poll(both, 0, [](auto& poll) { poll["tea"] = {1, "green"}; });
+  both.sync();
+  change_poll(both, 0, [](auto& poll) { poll["tea"].votes += 2; });
+  change_poll(both, 1, [](auto& poll) { poll["tea"].votes += 3; });
+  expect_poll(both, "tea=6(green) ");
+  change_poll(both, 0, [](auto& poll) { poll["tea"].votes += 2; });
+  change_poll(both, 1, [](auto& poll) { poll.erase("tea"); });
+  expect_poll(both, "tea=2(green) ");
+  change_poll(both, 1, [](auto& poll) { poll.erase("tea"); });
+  change_poll(both, 1, [](auto& poll) { poll["tea"].votes += 1; });
+  expect_poll(both, "tea=1 ");
+}
+
+template <class Before>
+void count_votes_across_an_upgrade() {
+  two_leaders both{service_with_record<Before>()};
+  change_poll<Before>(both, 0, [](auto& poll) { poll = {{"milk", {4}}, {"tea", {10, "black"}}}; });
+  both.sync();
+  both.upgrade(service_with_record<merges::Poll>());
+  expect_poll(both, "milk=4 tea=10(black) ");
+  change_poll(both, 0, [](auto& poll) { poll["tea"] = {12, "green"}; });
+  change_poll(both, 1, [](auto& poll) { poll["tea"].votes += 3; });
+  EXPECT_THAT(both.last_effects, testing::IsEmpty());
+  expect_poll(both, "milk=4 tea=15(green) ");
+  change_poll(both, 0, [](auto& poll) { poll.clear(); });
+  change_poll(both, 1, [](auto& poll) { poll["milk"].votes += 1; });
+  expect_poll(both, "milk=1 ");
+}
+
+TEST(Merging, CountersOfAMapContinueFromValuesStoredWithoutTheAnnotation) {
+  count_votes_across_an_upgrade<merges::UncountedPoll>();
+  count_votes_across_an_upgrade<merges::PlainPoll>();
+}
+
+template <class Before>
+void edit_an_article_across_an_upgrade() {
+  two_leaders both{service_with_record<Before>()};
+  both.run_at<Before>(0, [](auto& article) {
+    article.edit().setReads(10);
+    article.edit().setTags({"old"});
+  });
+  both.sync();
+  both.upgrade(service_with_record<merges::Article>());
+  for (const int each : {0, 1})
+    both.run_at<merges::Article>(each, [&](auto& article) {
+      article.edit().setReads(article.read().getReads() + 1);
+      each == 0 ? article.edit().setTitle("t") : article.edit().setAuthor("a");
+    });
+  both.sync();
+  both.run_at<merges::Article>(0, [](auto& article) {
+    EXPECT_STREQ(kj::str(article.read()).cStr(),
+                 R"((title = "t", author = "a", reads = 12, tags = ["old"]))");
+  });
+}
+
+TEST(Merging, NewAnnotationsKeepTheStoredValuesAndMergeTheFirstWrites) {
+  edit_an_article_across_an_upgrade<merges::PlainArticle>();
+  edit_an_article_across_an_upgrade<merges::FieldsArticle>();
+}
+
+TEST(Merging, RecordOfCountersKeepsItsValueWhenItGainsAFieldAndAfterARollback) {
+  two_leaders both{service_with_record<merges::Visits>()};
+  const auto visit = [](auto& visits) { visits.edit().setCount(visits.read().getCount() + 1); };
+  both.run_at<merges::Visits>(0, [](auto& visits) { visits.reset().setCount(10); });
+  both.sync();
+  both.run_at<merges::Visits>(0, visit);
+  both.upgrade(service_with_record<merges::NamedVisits>());
+  for (const int each : {0, 1}) both.run_at<merges::NamedVisits>(each, visit);
+  both.sync();
+  both.upgrade(service_with_record<merges::Visits>());
+  both.run_at<merges::Visits>(1, visit);
+  both.run_at<merges::Visits>(1, [](auto& visits) { EXPECT_EQ(visits.read().getCount(), 14); });
 }
 
 TEST(Merging, MergeFunctionReceivesAllSiblingsNewestFirst) {
@@ -278,6 +390,61 @@ TEST(Merging, RejectsInvalidMergeAnnotations) {
             "Wrong.names: $Merge.counter requires an Int64, or a Text or Data that holds a number");
   EXPECT_THAT(error_of(service_with_record<merges::WrongKey>()),
               HasSubstr("no such field named \"key\""));
+}
+
+std::string merge_refusal(const service& s) {
+  const auto created = merge_plans::from_service(s, conflict_policy::newest);
+  return created ? "" : created.error().text;
+}
+
+template <class T>
+void expect_refusal(const std::string& text) {
+  EXPECT_THAT(merge_refusal(service_with_record<T>()), HasSubstr(text));
+}
+
+TEST(Merging, RejectsEveryAnnotationThatWouldHaveNoEffect) {
+  using namespace merges;
+  const std::string ignored = ": the merge annotation would have no effect at ";
+  EXPECT_EQ(merge_refusal(service_with_record<PlainTree>()), "");
+  EXPECT_EQ(merge_refusal(service_with_record<MapBox<Note>>()), "");
+  expect_refusal<Box<Tally>>("Tally.votes" + ignored + "Box.content.votes;");
+  expect_refusal<Box<Poll>>("Poll.tallies" + ignored);
+  expect_refusal<Box<Session>>("Session.expires" + ignored);
+  expect_refusal<Box<Person>>("Person: $Merge.fields would have no effect at Box.content;");
+  expect_refusal<ListBox<Tags>>("Tags.tags" + ignored + "ListBox.contents[].content.tags;");
+  expect_refusal<InList>("InList.tallies[][].votes;");
+  expect_refusal<InGroup>(ignored + "InGroup.stats.reads;");
+  expect_refusal<Tree>("Tree.size" + ignored + "Tree.children[].size;");
+  expect_refusal<MapBox<Tally>>("MapBox.entries[].value.votes;");
+  expect_refusal<MapOfSets>("Shelf.tags" + ignored);
+  expect_refusal<MapOfFields>("Person: $Merge.fields would have no effect");
+  expect_refusal<InUnion>("InUnion.reads: a union member");
+  expect_refusal<ExpiryInUnion>("ExpiryInUnion.at: a union member");
+  expect_refusal<EntryUnion>("Choice.number: a union member");
+  expect_refusal<KeyInUnion>("Choice.id: the key of a map cannot be a union member");
+  expect_refusal<CountedKey>("Tally.votes: the key of a map cannot be a counter");
+  expect_refusal<NarrowPoll>("Narrow.votes: $Merge.counter requires an Int64");
+  expect_refusal<Twice>("Twice.reads: a field can have only one");
+  expect_refusal<TwoExpiries>("TwoExpiries.second: a record can have only one");
+}
+
+TEST(Merging, RejectsRulesThatTheServiceWouldBypass) {
+  auto with_function = service_with_record<merges::Person>();
+  with_function.merge<merges::Person>([](const auto&, auto) {});
+  EXPECT_THAT(merge_refusal(with_function), HasSubstr("would never be called"));
+  EXPECT_THAT(merge_refusal(service_with_record<merges::Plain>().kind<merges::Poll>("")),
+              HasSubstr("Poll has merge rules, but shares its keys"));
+  service with_rows{"some"};
+  detail::service_access::receivers(with_rows).emplace_back().tables.push_back(
+      {"rows", capnp::Schema::from<merges::InList>()});
+  EXPECT_THAT(merge_refusal(with_rows), HasSubstr("Tally.votes"));
+}
+
+TEST(Merging, RulesOfTheUnnamedKindDoNotApplyToTimers) {
+  const auto plans = *merge_plans::from_service(
+      service_with_record<merges::Poll>().kind<merges::Plain>("entity"), conflict_policy::newest);
+  EXPECT_NE(plans.find("drinks"), nullptr);
+  EXPECT_EQ(plans.find(entities::hidden_key{0, entities::section::timer, "t"}.stored()), nullptr);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@ $Cxx.namespace("understudy::message");
 
 struct SchemaCatalog {
   programs @0 :List(Program);
+  restoredServices @1 :List(Text);  # Empty, except in the cluster command of a restore.
 
   struct Program {
     version @0 :Text;

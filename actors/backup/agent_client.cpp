@@ -210,8 +210,9 @@ result<std::string> agent_client::call(
     out.setStep(action);
     fill(out);
   });
-  auto reply =
-      transport_.call(node, std::move(request), action == step::DESCRIBE || action == step::CLOSE);
+  auto reply = transport_.call(
+      node, std::move(request),
+      action == step::DESCRIBE || action == step::DESCRIBE_SCHEMAS || action == step::CLOSE);
   if (!reply)
     return failure{
         reply.error().code == errc::invalid_config ? errc::invalid_config : errc::unreachable,
@@ -233,6 +234,18 @@ status agent_client::write(const std::string& node, const partition_name& target
       request.setBytes(data_of(records.substr(offset, request_bytes_max)));
     });
     if (const auto written = result_of(reply, 0, node, target); !written) return written.error();
+  }
+  return done{};
+}
+
+status agent_client::adopt_schemas(const std::string& node, std::string_view update) const {
+  for (std::size_t offset = 0; offset < update.size(); offset += request_bytes_max) {
+    const auto reply = call(node, step::ADOPT_SCHEMAS, [&](auto request) {
+      request.setOffset(offset);
+      request.setTotalBytes(update.size());
+      request.setBytes(data_of(update.substr(offset, request_bytes_max)));
+    });
+    if (!reply) return reply.error();
   }
   return done{};
 }

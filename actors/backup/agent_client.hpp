@@ -102,6 +102,8 @@ class agent_client {
   /// Writes `records`, encoded by encode_record(), to `target` through `node`.
   status write(const std::string& node, const partition_name& target,
                std::string_view records) const;
+  /// Has the metadata group commit the encoded catalog_update `update`, through `node`.
+  status adopt_schemas(const std::string& node, std::string_view update) const;
 
  private:
   bool has_mixed_assignments() const;

@@ -33,6 +33,9 @@ struct BackupRequest {
     finish @13;
     freeze @14;
     unfreeze @15;
+    # The following steps apply to the whole node.
+    describeSchemas @16;     # Returns BackupReply.schemas.
+    adoptSchemas @17;        # Commits a catalog_update, which arrives in parts like a write.
   }
 
   struct Partition {
@@ -50,6 +53,14 @@ struct BackupReply {
   records @4 :List(BackupRecords);  # read: each snapshot yields at least one element.
   isComplete @5 :Bool;       # read: true if all pinned snapshots have been read.
   restMillis @6 :UInt16;     # read: how long the command should wait before the next read.
+  schemas @7 :Schemas;       # describeSchemas
+
+  struct Schemas {
+    viewVersion @0 :UInt64;  # 0 while the node has no committed cluster view.
+    catalog @1 :Data;        # The schema catalog of that view.
+    versions @2 :Data;       # A catalog with the node's pending versions, and last its program.
+    acceptedChange @3 :Text; # The node's `--accept-schema-change`.
+  }
 
   struct Service {
     name @0 :Text;
@@ -86,6 +97,7 @@ struct BackupBlock {
       services @3 :List(Service);
       warnings @4 :List(Text);  # Why the backup may lack writes or messages.
       isFrozen @7 :Bool;        # True if the backup has frozen its cluster.
+      schemas @8 :Data;         # The schema catalog of the services. May be missing.
     }
     records @5 :BackupRecords;
     summary :group {

@@ -5,6 +5,7 @@
 #include "actors/replica/change_feed.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/snapshots/snapshot_export.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
@@ -121,8 +122,11 @@ failure failure_of(const call_outcome& outcome) {
 class backup_agent final : public node_actor {
  public:
   backup_agent(caf::actor_config& actor_config, node_ptr context,
-               std::shared_ptr<const cluster_config> config)
-      : node_actor(actor_config, std::move(context)), config_(std::move(config)) {}
+               std::shared_ptr<const cluster_config> config,
+               std::shared_ptr<const schema_catalog> versions)
+      : node_actor(actor_config, std::move(context)),
+        config_(std::move(config)),
+        versions_(std::move(versions)) {}
 
   const char* name() const override { return "backup agent"; }
 
@@ -143,9 +147,11 @@ class backup_agent final : public node_actor {
     const auto step = request.getStep();
     const bool is_reserved = touch_reservation(request.getAttemptId());
     if (step == BackupRequest::Step::DESCRIBE) return call.respond(describe());
+    if (step == BackupRequest::Step::DESCRIBE_SCHEMAS) return call.respond(describe_schemas());
     if (step == BackupRequest::Step::OPEN) return call.respond(open(request.getAttemptId()));
     if (!is_reserved) return call.respond(lost_reservation_reply());
     if (step == BackupRequest::Step::READ) return start_read(request, call.respond);
+    if (step == BackupRequest::Step::ADOPT_SCHEMAS) return adopt_schemas(request, call.respond);
     if (step != BackupRequest::Step::CLOSE) return run_in_partitions(request, call.respond);
     reserved_.reset();
     call.respond(serialize<BackupReply>([](auto) {}));
@@ -195,6 +201,37 @@ class backup_agent final : public node_actor {
 
   bool is_replicated(const entities::hosted_service& owner) const {
     return settings_of(*config_, owner.name()).replication != replication_pattern::none;
+  }
+
+  // -- Schemas
+
+  std::string describe_schemas() const {
+    const auto view = node().view();
+    return serialize<BackupReply>([&](auto reply) {
+      auto out = reply.initSchemas();
+      out.setViewVersion(view->is_provisional ? 0 : view->version);
+      out.setCatalog(data_of(view->schemas.get()));
+      out.setVersions(data_of(encode_catalog(*versions_)));
+      out.setAcceptedChange(config_->accepted_schema_change);
+    });
+  }
+
+  /// Waits briefly until all nodes have stored the new view, so that they check their next start
+  /// against it even if they reach no peer.
+  void adopt_schemas(BackupRequest::Reader request, const responder& respond) {
+    if (const auto staged = stage_records(request); !staged)
+      return respond(error_reply(staged.error().text));
+    if (reserved_->staged_records.size() < request.getTotalBytes())
+      return respond(serialize<BackupReply>([](auto) {}));
+    const auto on_stored = [respond](const auto&) { respond(serialize<BackupReply>([](auto) {})); };
+    const auto update = std::exchange(reserved_->staged_records, {});
+    send_cluster_command(
+        node(), [&](auto command) { command.initAddSchemas().setCatalog(data_of(update)); },
+        [registry = node().registry, respond, on_stored](const auto& reply) {
+          const auto view = reply ? decode_view(text_of((*reply).getView())) : reply.error();
+          if (!view) return respond(error_reply(view.error().text));
+          post(registry->find(view_agent_key()), await_view{(*view).version, on_stored});
+        });
   }
 
   // -- The reservation
@@ -487,6 +524,7 @@ class backup_agent final : public node_actor {
   }
 
   std::shared_ptr<const cluster_config> config_;
+  std::shared_ptr<const schema_catalog> versions_;
   gateway_client gateways_{*this};
   std::optional<reservation> reserved_;
 };
@@ -498,8 +536,9 @@ actor_key agent_key() {
 }
 
 caf::actor spawn_agent(caf::actor_system& system, const node_ptr& node,
-                       std::shared_ptr<const cluster_config> config) {
-  return system.spawn<backup_agent>(node, std::move(config));
+                       std::shared_ptr<const cluster_config> config,
+                       std::shared_ptr<const schema_catalog> versions) {
+  return system.spawn<backup_agent>(node, std::move(config), std::move(versions));
 }
 
 }  // namespace understudy::backup

@@ -6,11 +6,13 @@
 /// write that arrive in several requests. The agent drops both if the command stays silent for a
 /// minute. All durable state is in the partitions: the pause record and the restore marker.
 ///
-/// Receives: backup_call. Sends: export_snapshot to the local replicas, and ImportRecords and
-/// OutboxRequest through the node's gateways.
+/// Receives: backup_call. Sends: export_snapshot to the local replicas, ImportRecords and
+/// OutboxRequest through the node's gateways, and a backup's schema catalog to the controller.
 
 #include <understudy/actor.hpp>
 #include <understudy/config.hpp>
+
+#include "runtime/cluster/schema_catalog.hpp"
 
 #include <functional>
 #include <memory>
@@ -28,7 +30,9 @@ struct backup_call {
 
 actor_key agent_key();
 
+/// Starts the agent. `versions` is the result of metadata::load_first_view().
 caf::actor spawn_agent(caf::actor_system& system, const node_ptr& node,
-                       std::shared_ptr<const cluster_config> config);
+                       std::shared_ptr<const cluster_config> config,
+                       std::shared_ptr<const schema_catalog> versions);
 
 }  // namespace understudy::backup

@@ -1,6 +1,7 @@
 #include "actors/backup/backup_file.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/cluster/schema_catalog.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
@@ -30,6 +31,7 @@ manifest manifest_of(BackupBlock::Manifest::Reader block) {
     content.partitions[each.getName()] = each.getPartitions();
   for (const auto each : block.getWarnings()) content.warnings.emplace_back(each.cStr());
   content.is_frozen = block.getIsFrozen();
+  content.schemas = text_of(block.getSchemas());
   return content;
 }
 
@@ -98,11 +100,16 @@ class file_reader {
 
   status handle_block(BackupBlock::Reader block) {
     if (block.isManifest() == manifest_.has_value()) return damaged("the blocks are out of order");
-    if (block.isManifest())
-      return visit_.on_manifest(manifest_.emplace(manifest_of(block.getManifest())));
+    if (block.isManifest()) return handle_manifest(block.getManifest());
     if (block.isRecords()) return handle_records(block.getRecords());
     has_summary_ = block.isSummary() && block.getSummary().getRecordCount() == progress_.records;
     return has_summary_ ? status{done{}} : damaged("the summary does not match the records");
+  }
+
+  status handle_manifest(BackupBlock::Manifest::Reader block) {
+    const auto& content = manifest_.emplace(manifest_of(block));
+    if (!decode_catalog(content.schemas)) return damaged("the schema catalog is malformed");
+    return visit_.on_manifest(content);
   }
 
   status handle_records(message::BackupRecords::Reader records) {
@@ -148,6 +155,7 @@ status file_writer::write_manifest(const manifest& content) {
   auto block = arena.initRoot<BackupBlock>().initManifest();
   block.setBackupId(content.backup_id);
   block.setIsFrozen(content.is_frozen);
+  block.setSchemas(data_of(content.schemas));
   block.setCluster(content.cluster);
   block.setCreatedMillis(content.created_ms);
   auto services = block.initServices(static_cast<unsigned>(content.partitions.size()));

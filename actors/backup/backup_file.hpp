@@ -30,6 +30,8 @@ struct manifest {
   std::map<std::string, std::uint32_t> partitions = {};  ///< The partition count of each service.
   std::vector<std::string> warnings = {};  ///< Why the backup may lack writes or messages.
   bool is_frozen = false;                  ///< See backup_options::freezes.
+  /// The encoded schema catalog of the services. Empty if the backup is older than that feature.
+  std::string schemas = {};
 };
 
 /// The amount of data that a command has processed.

@@ -1,6 +1,7 @@
 #include "actors/backup/restore_backup.hpp"
 
 #include "actors/backup/acknowledged_writes.hpp"
+#include "actors/backup/backup_schemas.hpp"
 #include "actors/backup/repartitioner.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/execute.hpp"
@@ -84,12 +85,19 @@ class restore_run {
     content_ = content;
     const auto is_loaded = check_cluster();
     if (!is_loaded) return is_loaded.error();
-    if (auto prepared = *is_loaded ? done{} : prepare_repartitioner(); !prepared) return prepared;
+    if (auto prepared = *is_loaded ? done{} : prepare(); !prepared) return prepared;
     has_begun_ = true;
     is_loaded_ = *is_loaded;
     if (is_loaded_) return done{};
     const auto begun = run_step(step::BEGIN);
     return begun ? synchronize() : begun;
+  }
+
+  /// The cluster remembers the backup's schemas before it has any of the records.
+  status prepare() {
+    if (auto prepared = prepare_repartitioner(); !prepared) return prepared;
+    return retry(
+        [this] { return adopt_catalog(agents_, content_, options_.accepted_schema_change); });
   }
 
   status on_records(message::BackupRecords::Reader records, const totals& progress) {

@@ -2,13 +2,14 @@
 /// The protocol of the command `restore`, for every replication pattern:
 ///
 ///   1. verify   read the whole file, and compare its services with those of the cluster
-///   2. inspect  each partition must be empty, or belong to an interrupted restore
+///   2. inspect  each partition must be empty, or belong to an interrupted restore, and the program
+///               of each node must be able to read the backup (backup_schemas.hpp)
 ///   3. begin    each partition stores a marker, and rejects all other requests from now on
 ///   4. write    stream the records to the partitions, as replicated writes
 ///   5. seal     each partition notes that all partitions are complete
 ///   6. finish   each partition erases its marker, and serves requests
 ///
-/// Nothing changes before step 3. A restore that is interrupted before the end of step 5 starts
+/// No record changes before step 3. A restore that is interrupted before the end of step 5 starts
 /// over when it is repeated. Afterwards, some partitions may already have accepted new writes, so a
 /// repeated restore only completes step 6. See runtime/service/import_records.hpp.
 ///
@@ -29,6 +30,7 @@ struct restore_options {
   /// The program's services, which define the partition of each key.
   std::vector<service> services = {};
   std::function<void(restore_phase, const totals&)> on_progress = [](auto, auto&) {};
+  std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
 };
 
 struct restore_report {

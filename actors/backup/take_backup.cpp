@@ -1,6 +1,7 @@
 #include "actors/backup/take_backup.hpp"
 
 #include "actors/backup/acknowledged_writes.hpp"
+#include "actors/backup/backup_schemas.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
@@ -41,7 +42,7 @@ class backup_run {
   result<backup_report> run() {
     auto outcome = agents_.connect();
     if (outcome) outcome = pin_snapshots();
-    if (outcome) outcome = file_.write_manifest(make_manifest());
+    if (outcome) outcome = write_manifest();
     if (outcome) outcome = copy_records();
     if (outcome) outcome = check_freeze();
     if (outcome) outcome = file_.write_summary();
@@ -192,9 +193,16 @@ class backup_run {
     return file_.write_records(service, records.getPartition(), kept);
   }
 
+  status write_manifest() {
+    auto catalog = collect_catalog(agents_);
+    if (!catalog) return catalog.error();
+    schemas_ = std::move(*catalog);
+    return file_.write_manifest(make_manifest());
+  }
+
   manifest make_manifest() const {
     manifest content{options_.backup_id, options_.cluster, options_.now_ms, {},
-                     warnings_,          options_.freezes};
+                     warnings_,          options_.freezes, schemas_};
     for (const auto& [name, layout] : agents_.services())
       content.partitions[name] = layout.partitions;
     return content;
@@ -206,6 +214,7 @@ class backup_run {
   std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
   partition_set copied_;
   std::vector<std::string> warnings_;
+  std::string schemas_;  ///< See manifest::schemas.
   bool relies_on_freeze_ = false;
   partition_set frozen_;  ///< The partitions whose snapshots have the marker of a freeze.
 };

@@ -5,7 +5,8 @@
 ///   2. locate  find the position of each partition's acknowledged writes
 ///   3. pin     one replica of each partition reaches that position, and pins a snapshot
 ///   4. resume  the partitions confirm that the pause has lasted until now
-///   5. read    stream the snapshots into the file, while writes and messages continue
+///   5. read    stream the schema catalog and the snapshots into the file, while writes and
+///              messages continue
 ///
 /// The snapshots form a consistent cut (Chandy and Lamport, 1985). No receiver changes its inbox
 /// between the steps 1 and 4. A message that a snapshot shows as handled was therefore sent before

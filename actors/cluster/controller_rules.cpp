@@ -73,10 +73,12 @@ std::string set_paused(cluster_view& view, bool is_paused, bool cancels = false)
 result<std::string> store_schemas(cluster_view& view,
                                   message::ClusterCommand::AddSchemas::Reader command) {
   const auto bytes = command.getCatalog().asChars();
-  const auto sent = decode_catalog({bytes.begin(), bytes.size()});
-  if (!sent || (*sent).empty())
+  const auto sent = decode_catalog_update({bytes.begin(), bytes.size()});
+  if (!sent || (*sent).versions.empty())
     return failure{errc::invalid_input, "the command does not contain the schemas of a program"};
-  auto next = add_versions(view.schemas.get(), *sent, command.getAcceptedChange().cStr());
+  auto next = (*sent).restored_services.empty() ? add_versions(view.schemas.get(), (*sent).versions,
+                                                               command.getAcceptedChange().cStr())
+                                                : adopt_restored_catalog(view.schemas.get(), *sent);
   if (!next) return next;
   view.schemas = shared_bytes{std::move(*next)};
   return std::string{};

@@ -141,7 +141,8 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
                                .start = start_with(entities::spawn_relay, node, service.name()),
                                .drain_timeout = entities::effects_drain_timeout + seconds{1}});
   spec.children.push_back(
-      {.name = "backup agent", .start = start_with(backup::spawn_agent, node, plan->config)});
+      {.name = "backup agent",
+       .start = start_with(backup::spawn_agent, node, plan->config, plan->versions)});
   for (const auto& singleton : singletons_of(application))
     spec.children.push_back(singleton_child(node, plan, singleton));
   for (const auto& singleton : singletons_of(application))

@@ -327,6 +327,8 @@ void add_backup_commands(command_parser& parser, cli_options& cli) {
       ->required();
   load->add_flag("--verify-only", cli.restore.verify_only,
                  "Check and describe the file, without contacting a cluster");
+  load->add_option("--accept-schema-change", cli.restore.accepted_schema_change,
+                   "Restore despite the incompatible change of stored types with this id");
   load->footer(
       "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
       "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"

@@ -231,23 +231,38 @@ program_schemas describe_stored_types(const std::vector<service>& services, std:
 }
 
 std::string encode_catalog(const schema_catalog& catalog) {
+  return encode_catalog_update({catalog});
+}
+
+result<schema_catalog> decode_catalog(std::string_view bytes) {
+  auto decoded = decode_catalog_update(bytes);
+  if (!decoded) return decoded.error();
+  return std::move(decoded->versions);
+}
+
+std::string encode_catalog_update(const catalog_update& update) {
   capnp::MallocMessageBuilder builder;
-  auto programs = builder.initRoot<message::SchemaCatalog>().initPrograms(
-      static_cast<unsigned>(catalog.size()));
-  for (unsigned i = 0; i < programs.size(); ++i) write_program(catalog[i], programs[i]);
+  auto root = builder.initRoot<message::SchemaCatalog>();
+  auto programs = root.initPrograms(static_cast<unsigned>(update.versions.size()));
+  for (unsigned i = 0; i < programs.size(); ++i) write_program(update.versions[i], programs[i]);
+  if (const auto count = static_cast<unsigned>(update.restored_services.size()); count > 0) {
+    auto names = root.initRestoredServices(count);
+    for (unsigned i = 0; const auto& each : update.restored_services) names.set(i++, each);
+  }
   kj::VectorOutputStream out;
   capnp::writePackedMessage(out, builder);
   return {out.getArray().asChars().begin(), out.getArray().size()};
 }
 
-result<schema_catalog> decode_catalog(std::string_view bytes) try {
-  schema_catalog catalog;
-  if (bytes.empty()) return catalog;
+result<catalog_update> decode_catalog_update(std::string_view bytes) try {
+  catalog_update update;
+  if (bytes.empty()) return update;
   kj::ArrayInputStream in{kj::arrayPtr(bytes.data(), bytes.size()).asBytes()};
   capnp::PackedMessageReader reader{in, {.traversalLimitInWords = 2 * catalog_bytes_max}};
-  for (const auto each : reader.getRoot<message::SchemaCatalog>().getPrograms())
-    catalog.push_back(read_program(each));
-  return catalog;
+  const auto root = reader.getRoot<message::SchemaCatalog>();
+  for (const auto each : root.getPrograms()) update.versions.push_back(read_program(each));
+  for (const auto each : root.getRestoredServices()) update.restored_services.insert(each);
+  return update;
 } catch (const kj::Exception&) {
   return failure{errc::corrupted, "the schema catalog in the cluster view is damaged"};
 }

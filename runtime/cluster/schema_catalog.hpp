@@ -1,6 +1,7 @@
 #pragma once
 /// The schema catalog: the layouts and names with which the versions of a program have stored data.
-/// The cluster view carries the catalog, and schema_rules.hpp compares a program with it.
+/// The cluster view and each backup carry a catalog, and schema_rules.hpp compares a program with
+/// it.
 ///
 /// The stored types are the records of each kind, the state and the table rows of each entity type,
 /// and the messages and replies of entities and effects. A `const` request is never stored.
@@ -15,6 +16,7 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -73,6 +75,13 @@ struct program_schemas {
 /// version has taken over.
 using schema_catalog = std::vector<program_schemas>;
 
+/// The content of the cluster command `addSchemas`.
+struct catalog_update {
+  schema_catalog versions;
+  /// If not empty, `versions` describe a backup that becomes the data of these services.
+  std::set<std::string> restored_services = {};
+};
+
 /// Returns the stored types and names of the program with these services.
 program_schemas describe_stored_types(const std::vector<service>& services, std::string version);
 
@@ -80,5 +89,9 @@ program_schemas describe_stored_types(const std::vector<service>& services, std:
 std::string encode_catalog(const schema_catalog& catalog);
 /// Decodes the output of encode_catalog(). Empty `bytes` are an empty catalog. Errors: corrupted.
 result<schema_catalog> decode_catalog(std::string_view bytes);
+
+/// Like encode_catalog() and decode_catalog(). An encoded catalog is also an encoded update.
+std::string encode_catalog_update(const catalog_update& update);
+result<catalog_update> decode_catalog_update(std::string_view bytes);
 
 }  // namespace understudy

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <cctype>
 #include <deque>
 #include <set>
 
@@ -45,14 +46,61 @@ std::string field_change(const program_schemas& stored, const field_layout& befo
   return before.offset == after.offset ? "" : "has moved within its struct";
 }
 
-/// Describes the move of `name` from an ordinal that both layouts have, or returns "". Without this
-/// rule, two fields of the same type, or two enumerants, could swap their numbers unnoticed.
+/// Returns the name of a field without its groups.
+std::string_view ungrouped_name(const field_layout& field) {
+  return std::string_view{field.name}.substr(field.name.rfind('.') + 1);
+}
+
+/// Returns the ordinal that `field` of the layout `after` has in `before`, or nullopt. Also finds a
+/// field whose groups have changed, unless the same name is still at the old ordinal.
+std::optional<std::uint16_t> former_ordinal(const type_layout& before, const type_layout& after,
+                                            const field_layout& field) {
+  for (const auto& [ordinal, old] : before.fields)
+    if (old.name == field.name) return ordinal;
+  for (const auto& [ordinal, old] : before.fields) {
+    const auto now = after.fields.find(ordinal);
+    if (ungrouped_name(old) == ungrouped_name(field) &&
+        (now == after.fields.end() || ungrouped_name(now->second) != ungrouped_name(old)))
+      return ordinal;
+  }
+  return std::nullopt;
+}
+
+/// Returns true if `later` has retired the field `from` of `earlier` under a new name, and has
+/// given the old name to a new field `to` of another type.
+bool is_replacement(const type_layout& earlier, const type_layout& later, std::uint16_t from,
+                    std::uint16_t to) {
+  if (earlier.fields.contains(to) || !later.fields.contains(from)) return false;
+  const auto& retired = later.fields.at(from);
+  const auto& successor = later.fields.at(to);
+  return retired.type != successor.type || retired.layout != successor.layout;
+}
+
+/// Returns true if `after` goes back to the time before a replacement. By its layout, that step
+/// looks like deleting the field `to` and renumbering the field `from`. Only the retired name tells
+/// them apart: `oldId` was `id`, but `debt` never was `credit`.
+bool undoes_replacement(const type_layout& before, const type_layout& after, std::uint16_t from,
+                        std::uint16_t to) {
+  if (!is_replacement(after, before, to, from)) return false;
+  const auto lower = [](unsigned char letter) { return std::tolower(letter); };
+  return !std::ranges::search(ungrouped_name(before.fields.at(to)),
+                              ungrouped_name(after.fields.at(to)), {}, lower, lower)
+              .empty();
+}
+
+/// Describes how the name at `ordinal` of `after` has changed its number, or returns "". Ordinals
+/// have no gaps, so whoever inserts or deletes a member is led to renumber the rest. Between
+/// members of one type, only the names reveal that.
 std::string number_change(const type_layout& before, const type_layout& after,
-                          const std::string& name) {
-  for (const auto& [ordinal, field] : before.fields)
-    if (field.name == name && after.fields.contains(ordinal))
-      return fmt::format("has changed its number from @{}", ordinal);
-  return {};
+                          std::uint16_t ordinal) {
+  const auto& field = after.fields.at(ordinal);
+  const auto old = before.fields.find(ordinal);
+  if (old != before.fields.end() && old->second.name == field.name) return {};
+  const auto former = former_ordinal(before, after, field);
+  if (!former || *former == ordinal || is_replacement(before, after, *former, ordinal) ||
+      undoes_replacement(before, after, *former, ordinal))
+    return {};
+  return fmt::format("has changed its number from @{}", *former);
 }
 
 /// Compares two layouts and their nested layouts, breadth first. Types may be recursive.
@@ -70,14 +118,14 @@ type_difference compare_layouts(const program_schemas& stored, std::uint32_t sto
     found.lacks_fields |= after.fields.size() < before.fields.size();
     for (const auto& [ordinal, field] : after.fields) {
       const auto old = before.fields.find(ordinal);
-      if (old == before.fields.end()) continue;
+      const bool is_new = old == before.fields.end();
       const auto name = field.name.empty() ? path : path + "." + field.name;
-      auto change = field_change(stored, old->second, own, field);
-      if (change.empty() && field.name != old->second.name)
-        change = number_change(before, after, field.name);
+      auto change = is_new ? "" : field_change(stored, old->second, own, field);
+      if (change.empty()) change = number_change(before, after, ordinal);
       if (!change.empty())
         return {field.name.empty() ? fmt::format("{} {}", name, change)
                                    : fmt::format("{} @{} {}", name, ordinal, change)};
+      if (is_new) continue;
       const index_pair nested{old->second.layout, field.layout};
       if (std::max(nested.first, nested.second) != field_layout::no_layout &&
           seen.insert(nested).second)
@@ -112,10 +160,22 @@ struct catalog_comparison {
   bool is_covered = false;   ///< True if the catalog already lists the program.
 };
 
+/// The words of a refusal, which depend on the way by which the program reaches the data.
+struct refusal_wording {
+  std::string_view problem;
+  std::string_view remedy;  ///< The option and its value follow.
+};
+constexpr refusal_wording refused_start{
+    "this program cannot read the cluster's data",
+    "undo the change (a changed field needs a new number), or, if no such data remains, start"};
+constexpr refusal_wording refused_restore{
+    "the program cannot read the backup's data",
+    "use the version that has stored the data, or, if the backup has no such data, restore"};
+
 /// Returns an error unless `accepted` has the id of `changes`, which maps each incompatible change
 /// to the version that has stored the type.
 status require_acceptance(const std::map<std::string, std::string>& changes,
-                          std::string_view accepted) {
+                          std::string_view accepted, const refusal_wording& wording) {
   std::uint64_t hash = 0;
   std::string list;
   for (std::size_t count = 0; const auto& [change, version] : changes) {
@@ -127,15 +187,13 @@ status require_acceptance(const std::map<std::string, std::string>& changes,
     return done{};
   if (changes.size() > listed_changes_max)
     list += fmt::format("and {} more; ", changes.size() - listed_changes_max);
-  return failure{errc::invalid_config,
-                 fmt::format("this program cannot read the cluster's data: {}undo the change (a "
-                             "changed field needs a new number), or, if no such data "
-                             "remains, start with --accept-schema-change {}",
-                             list, id)};
+  return failure{errc::invalid_config, fmt::format("{}: {}{} with --accept-schema-change {}",
+                                                   wording.problem, list, wording.remedy, id)};
 }
 
 result<catalog_comparison> compare_with_catalog(std::string_view bytes, const program_schemas& own,
-                                                std::string_view accepted) {
+                                                std::string_view accepted,
+                                                const refusal_wording& wording) {
   auto catalog = decode_catalog(bytes);
   if (!catalog) return catalog.error();
   if (own.fingerprint != 0 &&
@@ -157,35 +215,58 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
       if (!found.lacks_fields || mutant(bug::rolled_back_schema_forgotten)) stored.types.erase(old);
     }
   }
-  if (const auto allowed = require_acceptance(changes, accepted); !allowed) return allowed.error();
+  if (const auto allowed = require_acceptance(changes, accepted, wording); !allowed)
+    return allowed.error();
   if (!changes.empty())
     for (auto& stored : *catalog) stored.fingerprint = 0;
   return catalog_comparison{std::move(*catalog)};
+}
+
+/// Encodes `catalog` without the versions and layouts that have no use any more. Forgets the oldest
+/// versions beyond catalog_bytes_max.
+result<std::string> encode_compactly(schema_catalog catalog) {
+  std::erase_if(catalog, [](const program_schemas& each) {
+    return each.types.empty() && each.names.empty() && each.fingerprint == 0;
+  });
+  if (catalog.empty()) return std::string{};
+  for (auto& each : catalog) remove_unused_layouts(each);
+  for (; !catalog.empty(); catalog.erase(catalog.begin()))
+    if (auto bytes = encode_catalog(catalog); bytes.size() <= catalog_bytes_max) return bytes;
+  return failure{errc::invalid_config,
+                 "the schemas of the program's stored types exceed 1 MiB; use fewer types"};
+}
+
+result<std::string> add_program(std::string_view catalog, const program_schemas& own,
+                                std::string_view accepted, const refusal_wording& wording) {
+  auto compared = compare_with_catalog(catalog, own, accepted, wording);
+  if (!compared) return compared.error();
+  if (compared->is_covered) return std::string{catalog};
+  compared->remaining.push_back(own);
+  return encode_compactly(std::move(compared->remaining));
+}
+
+/// Erases the types and names of each service for which `is_erased` returns true.
+template <class Predicate>
+void erase_services(schema_catalog& catalog, Predicate is_erased) {
+  const auto belongs_to_one = [&](const auto& entry) { return is_erased(entry.first.service); };
+  for (auto& each : catalog) {
+    std::erase_if(each.types, belongs_to_one);
+    std::erase_if(each.names, belongs_to_one);
+  }
 }
 
 }  // namespace
 
 result<bool> check_schemas(std::string_view catalog, const program_schemas& own,
                            std::string_view accepted) {
-  auto compared = compare_with_catalog(catalog, own, accepted);
+  auto compared = compare_with_catalog(catalog, own, accepted, refused_start);
   if (!compared) return compared.error();
   return compared->is_covered;
 }
 
 result<std::string> add_schemas(std::string_view catalog, const program_schemas& own,
                                 std::string_view accepted) {
-  auto compared = compare_with_catalog(catalog, own, accepted);
-  if (!compared) return compared.error();
-  if (compared->is_covered) return std::string{catalog};
-  auto& next = compared->remaining;
-  std::erase_if(next, [](const program_schemas& each) {
-    return each.types.empty() && each.names.empty() && each.fingerprint == 0;
-  });
-  for (auto& each : next) remove_unused_layouts(each);
-  for (next.push_back(own); !next.empty(); next.erase(next.begin()))
-    if (auto bytes = encode_catalog(next); bytes.size() <= catalog_bytes_max) return bytes;
-  return failure{errc::invalid_config,
-                 "the schemas of the program's stored types exceed 1 MiB; use fewer types"};
+  return add_program(catalog, own, accepted, refused_start);
 }
 
 result<std::string> add_versions(std::string_view catalog,
@@ -204,6 +285,36 @@ result<std::string> add_versions(std::string_view catalog,
     return complete;
   // `run` first checks the catalog alone, so the operator must also keep the id for that check.
   return failure{complete.error().code, fmt::format("{},{}", complete.error().text, accepted)};
+}
+
+result<std::string> select_services(std::string_view catalog,
+                                    const std::set<std::string>& services) {
+  auto selected = decode_catalog(catalog);
+  if (!selected) return selected.error();
+  erase_services(*selected, [&](const std::string& name) { return !services.contains(name); });
+  return encode_compactly(std::move(*selected));
+}
+
+result<std::string> add_schemas_to_backup(std::string_view catalog, const program_schemas& own,
+                                          std::string_view accepted) {
+  return add_program(catalog, own, accepted, refused_restore);
+}
+
+result<std::string> adopt_restored_catalog(std::string_view catalog, catalog_update restored) {
+  auto next = decode_catalog(catalog);
+  if (!next) return next.error();
+  const auto& services = restored.restored_services;
+  erase_services(*next, [&](const std::string& name) { return services.contains(name); });
+  erase_services(restored.versions,
+                 [&](const std::string& name) { return !services.contains(name); });
+  // A version that only the backup lists has never been compared with the other services' data.
+  if (std::ranges::any_of(*next, [](const program_schemas& each) { return !each.types.empty(); }))
+    for (auto& each : restored.versions)
+      if (std::ranges::count(*next, each.fingerprint, &program_schemas::fingerprint) == 0)
+        each.fingerprint = 0;
+  for (auto& each : *next) each.fingerprint = 0;
+  next->insert(next->end(), restored.versions.begin(), restored.versions.end());
+  return encode_compactly(std::move(*next));
 }
 
 }  // namespace understudy

@@ -11,6 +11,9 @@
 /// Suppose that version 2 adds `note @2 :Text` and is rolled back, and that version 3 adds
 /// `count @2 :Int32`. Version 3 can follow version 1, but would misread the records of version 2.
 ///
+/// A restore is checked like a start on the backup's data. The backup's catalog then replaces what
+/// the cluster knows about the restored services, so that later versions are compared with it too.
+///
 /// `accepted` is the value of the option `--accept-schema-change`. The value is a hash of the
 /// incompatible changes, so an option that stays in a unit file accepts no later mistake.
 
@@ -36,5 +39,19 @@ result<std::string> add_schemas(std::string_view catalog, const program_schemas&
 result<std::string> add_versions(std::string_view catalog,
                                  const std::vector<program_schemas>& versions,
                                  std::string_view accepted = {});
+
+/// Returns the encoded `catalog` without the types and names of any service outside `services`.
+/// Errors: corrupted.
+result<std::string> select_services(std::string_view catalog,
+                                    const std::set<std::string>& services);
+
+/// Like add_schemas() for the catalog of a backup. A refusal advises on the restore.
+result<std::string> add_schemas_to_backup(std::string_view catalog, const program_schemas& own,
+                                          std::string_view accepted);
+
+/// Returns the encoded `catalog` after a restore. The restored services get the types and names of
+/// `restored`, and the other services keep theirs. A version stays listed only if it was compared
+/// with both kinds of data. Errors: as for add_schemas().
+result<std::string> adopt_restored_catalog(std::string_view catalog, catalog_update restored);
 
 }  // namespace understudy

@@ -52,20 +52,46 @@ std::string merge_annotation_name(capnp::Type type, capnp::schema::Annotation::R
   return {};
 }
 
+/// Adds the annotations and the cells of the fields of `type`, which is the record type `from` or,
+/// with a `suffix` for the names, the entry type of one of its maps.
+void add_merged_fields(stored_names& names, const std::string& service_name,
+                       const record_kinds::kind& from, capnp::StructSchema type,
+                       const std::string& suffix) {
+  for (const auto field : type.getFields()) {
+    if (field.getProto().isGroup()) continue;
+    const auto place =
+        fmt::format("the field @{}{}", field.getProto().getOrdinal().getExplicit(), suffix);
+    auto& use = names[{service_name, name_part::merged_field, from.name, place}];
+    use.label =
+        fmt::format("{}.{}", type.getShortDisplayName().cStr(), field.getProto().getName().cStr());
+    for (const auto annotation : field.getProto().getAnnotations()) {
+      const auto name = merge_annotation_name(field.getType(), annotation);
+      if (name.empty()) continue;
+      names[{service_name, name_part::merge_annotation, from.name, name + " on " + place}] = {
+          from.display_name()};
+      if (annotation.getId() == crdt::annotation_expires) continue;
+      use.values = {suffix.empty() ? std::to_string(field.getIndex()) : "entry"};
+      if (annotation.getId() == crdt::annotation_map && suffix.empty())
+        add_merged_fields(names, service_name, from,
+                          field.getType().asList().getStructElementType(),
+                          " in the entries of " + place);
+    }
+  }
+}
+
 void add_kind_names(stored_names& names, const std::string& service_name,
                     const record_kinds::kind& from) {
-  const auto add = [&](name_part part, std::string name) {
-    names[{service_name, part, from.name, std::move(name)}] = {from.display_name()};
-  };
-  add(name_part::owner, "");
+  names[{service_name, name_part::owner, from.name}] = {from.display_name()};
+  stored_names merged;
   for (const auto annotation : from.type.getProto().getAnnotations())
     if (annotation.getId() == crdt::annotation_fields)
-      add(name_part::merge_annotation, "$Merge.fields");
-  for (const auto field : from.type.getFields())
-    for (const auto annotation : field.getProto().getAnnotations())
-      if (const auto name = merge_annotation_name(field.getType(), annotation); !name.empty())
-        add(name_part::merge_annotation,
-            fmt::format("{} on the field @{}", name, field.getProto().getOrdinal().getExplicit()));
+      merged[{service_name, name_part::merge_annotation, from.name, "$Merge.fields"}] = {
+          from.display_name()};
+  add_merged_fields(merged, service_name, from, from.type, "");
+  // A type without annotations may gain some, because the earlier version refuses to read cells.
+  if (std::ranges::any_of(
+          merged, [](const auto& each) { return each.first.part == name_part::merge_annotation; }))
+    names.merge(merged);
 }
 
 /// Returns the ids of the message types whose reply an answer handler reads.
@@ -171,6 +197,20 @@ std::vector<std::string> common_steps(std::vector<std::string> plan,
   return plan;
 }
 
+/// Describes a field that has moved to another cell, where the other version would not find it.
+/// Returns "" for a removed annotation, which its own name reports.
+std::string describe_moved_field(const catalog_name& key, const catalog_name_use& before,
+                                 const catalog_name_use& after) {
+  if (after.values.empty()) return {};
+  if (before.values.empty())
+    return fmt::format(
+        "{} has a new merge annotation on {}, whose value the earlier version would no longer "
+        "find: add a new field instead",
+        display_owner(key), after.label);
+  return fmt::format("{} has moved the merged field {} to position {}: keep the groups before it",
+                     display_owner(key), after.label, after.values.front());
+}
+
 /// Describes a harmful change of the values of `key`, or returns "". The text contains the new
 /// values, so that the override for one change accepts no other.
 std::string describe_changed_values(const catalog_name& key, const catalog_name_use& before,
@@ -193,6 +233,7 @@ std::string describe_changed_values(const catalog_name& key, const catalog_name_
     case name_part::step:
       return fmt::format("the step \"{}\" of {} is now {}: keep as_final() unchanged",
                          display_step(key, key.name, own), display_owner(key), list(after));
+    case name_part::merged_field: return describe_moved_field(key, before, after);
     case name_part::plan:
       if (common_steps(before.values, after.values) == common_steps(after.values, before.values))
         return {};
@@ -233,7 +274,7 @@ std::vector<std::string> supersede_names(stored_names& earlier, const stored_nam
       remains = !after->second.is_stored;  // The earlier version's messages may still be pending.
     } else if (own.contains(owner)) {
       change = describe_lost_part(key, before, own);
-      remains = false;
+      remains = key.part == name_part::merged_field;  // Records keep a field that `own` lacks.
     } else if (known.contains(owner)) {
       change = describe_lost_owner(owner, known.at(owner), own, known);
     }

@@ -28,7 +28,10 @@ struct catalog_name {
     merge_annotation,
     step,  ///< The value says whether the step is final.
     undo,
-    plan  ///< The values are the stored names of the steps, in order.
+    plan,  ///< The values are the stored names of the steps, in order.
+    /// A field of a type that merges by annotations. The value says which cell stores the field. A
+    /// field without an annotation has no value.
+    merged_field
   };
 
   std::string service;

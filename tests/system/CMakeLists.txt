@@ -9,6 +9,8 @@ understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK und
 understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app record_counter_schemas)
 understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
                         LINK understudy::app understudy::record_counter upgrade_schemas)
+understudy_schemas(TARGET releases_schemas FILES upgrade/releases.capnp)
+understudy_test_program(releases SOURCES upgrade/releases_main.cpp LINK understudy::app releases_schemas crdt_test_schemas)
 
 # system_test(folder COST s PROGRAMS ... [LINK ...]) creates the program system_FOLDER_test.
 function(system_test folder)
@@ -42,6 +44,7 @@ understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOUR
 understudy_test_run(flow_repair LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/repair_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 understudy_test_run(order_traces LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/traces_test.py $<TARGET_FILE:orders>)
+understudy_test_run(release_checks LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/releases_test.py $<TARGET_FILE:releases>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
 understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)

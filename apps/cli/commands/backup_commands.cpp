@@ -6,6 +6,7 @@
 #include "actors/http/backup_api.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
+#include "runtime/cluster/schema_rules.hpp"
 #include "runtime/posix/atomic_file.hpp"
 #include "runtime/posix/posix_error.hpp"
 
@@ -236,13 +237,24 @@ int run_restore_command(const app& application, const cluster_config* config,
                                                                               : "restoring",
                                   describe_size(size),
                                   total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
-      }};
+      },
+      options.accepted_schema_change};
   const auto report = options.verify_only
                           ? backup::verify_backup(*source, settings)
                           : backup::restore_backup(admin_transport(*config, {}), *source, settings);
   progress.clear();
   if (!report) return report_failure(report.error().text);
+  if (options.verify_only)  // A restore checks the programs of the nodes instead.
+    if (const auto readable =
+            add_schemas_to_backup((*report).content.schemas,
+                                  describe_stored_types(application.services, application.version),
+                                  options.accepted_schema_change);
+        !readable)
+      return report_failure(options.from + " is intact, but " + readable.error().text);
   print_backup_warnings((*report).content);
+  if ((*report).content.schemas.empty())
+    print_line(stderr,
+               "warning: the backup has no schemas, so the program was not compared with them");
   print_line("{} {}: {}", options.verify_only ? "verified" : "restored", options.from,
              describe_backup((*report).content, (*report).size));
   for (const auto& [name, count] : (*report).multiplied)

@@ -18,6 +18,7 @@ struct backup_command_options {
 struct restore_command_options {
   std::string from;
   bool verify_only = false;
+  std::string accepted_schema_change;
 };
 
 int run_backup_command(const cluster_config& config, const backup_command_options& options);

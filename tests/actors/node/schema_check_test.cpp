@@ -72,6 +72,58 @@ TEST(SchemaRules, NameTheIncompatibleField) {
   EXPECT_THAT((refusal<Pay<OldItem>, Pay<WideItem>>()), HasSubstr("Pay.options.id @0"));
 }
 
+TEST(SchemaRules, RefuseARenumberingNearTheEndOfAType) {
+  const std::string moved = " has changed its number from @1";
+  EXPECT_THAT((refusal<ModeBox, InsertedModeBox>()), HasSubstr("modes[].fast @2" + moved));
+  EXPECT_THAT((refusal<InsertedModeBox, ModeBox>()), HasSubstr("fast @1 has changed its number"));
+  EXPECT_THAT((refusal<Range, HighOnly>()), HasSubstr("HighOnly.high @0" + moved));
+  EXPECT_THAT((refusal<WideRange, HighOnly>()), HasSubstr("HighOnly.high @0" + moved));
+  EXPECT_THAT((refusal<Range, MiddleRange>()), HasSubstr("MiddleRange.high @2" + moved));
+  EXPECT_THAT((refusal<Range, GroupedHigh>()), HasSubstr("limits.high @0" + moved));
+  EXPECT_THAT((refusal<Outcome, DrawnOutcome>()), HasSubstr("won @2" + moved));
+  EXPECT_THAT((refusal<Pay<Range>, Pay<HighOnly>>()), HasSubstr("Pay.options.high @0" + moved));
+  EXPECT_EQ((refusal<Range, TwoRanges>() + refusal<TwoRanges, Range>()), "");
+}
+
+TEST(SchemaRules, RefuseToMoveAMergedFieldToAnotherCell) {
+  EXPECT_THAT((refusal<CountedCart, Cart>()),
+              HasSubstr("lacks $Merge.counter on the field @1 in the entries of the field @0"));
+  EXPECT_THAT((refusal<Cart, CountedCart>()), HasSubstr("annotation on CountedLine.quantity"));
+  EXPECT_THAT((refusal<Page, CountedPage>()), HasSubstr("annotation on CountedPage.width"));
+  EXPECT_THAT((refusal<Page, GroupedPage>()),
+              HasSubstr("moved the merged field GroupedPage.views"));
+  EXPECT_EQ((refusal<Cart, CartWithGifts>()), "");
+}
+
+/// Returns the catalog of a cluster with `catalog` after `program` has restored the shop.
+std::string after_restore(const std::string& catalog, const std::string& of_backup,
+                          const us::app& program) {
+  const auto checked = *us::add_schemas_to_backup(of_backup, schemas_of(program), "");
+  return *us::adopt_restored_catalog(catalog, {*us::decode_catalog(checked), {"shop"}});
+}
+
+TEST(SchemaRules, CompareTheNewClustersEarlierVersionsWithARestoredBackup) {
+  const auto running = shop<OldItem>("3");
+  const auto before = catalog_after({shop<RivalItem>("2"), running});
+  const auto after = after_restore(before, catalog_after({shop<NewItem>("1")}), running);
+  EXPECT_THAT(refusal(after, shop<RivalItem>("2")), HasSubstr("stored by version 1"));
+  EXPECT_EQ(refusal(after, shop<NewItem>("1")) + refusal(after, running), "");
+}
+
+TEST(SchemaRules, KeepTheServicesThatARestoreLeavesAlone) {
+  const auto with_depot = [](us::app program, const us::service& depot) {
+    program.services.push_back(depot);
+    return program;
+  };
+  const auto running = with_depot(shop<OldItem>("2"), us::service{"depot"}.kind<Range>("range"));
+  const auto rival = with_depot(shop<OldItem>("1"), us::service{"depot"}.kind<HighOnly>("range"));
+  const auto of_backup = *us::select_services(catalog_after({rival}), {"shop"});
+  const auto after = after_restore(catalog_after({running}), of_backup, running);
+  EXPECT_EQ(after_restore(after, of_backup, running), after) << "a restore may be repeated";
+  EXPECT_EQ(refusal(after, running), "");
+  EXPECT_THAT(refusal(after, rival), HasSubstr("of service depot"));
+}
+
 TEST(SchemaRules, KeepOnlyTheLayoutsThatAddFields) {
   const auto catalog = catalog_after({shop<OldItem>("1"), shop<NewItem>("2")});
   EXPECT_TRUE(us::decode_catalog(catalog)->front().layouts.empty());

@@ -104,3 +104,27 @@ struct SwappedModeBox { modes @0 :List(SwappedMode); }
 struct Shelf { items @0 :List(OldItem); }
 struct WideShelf { items @0 :List(WideItem); }
 struct PresetShelf { items @0 :List(OldItem) = [(id = 1)]; }
+
+# -- Renumberings near the end of a type
+
+enum InsertedMode { slow @0; medium @1; fast @2; }
+struct InsertedModeBox { modes @0 :List(InsertedMode); }
+struct HighOnly { high @0 :UInt8; }
+struct WideRange { low @0 :UInt8; high @1 :UInt64; }
+struct MiddleRange { low @0 :UInt8; middle @1 :UInt8; high @2 :UInt8; }
+struct GroupedHigh { limits :group { high @0 :UInt8; } }
+struct TwoRanges { x :group { low @0 :UInt8; high @1 :UInt8; } y :group { low @2 :UInt8; high @3 :UInt8; } }
+struct Outcome { union { open @0 :Void; won @1 :Void; } }
+struct DrawnOutcome { union { open @0 :Void; drawn @1 :Void; won @2 :Void; } }
+
+# -- Changes of merge annotations
+
+struct Line { sku @0 :Text; quantity @1 :Int64; }
+struct CountedLine { sku @0 :Text; quantity @1 :Int64 $Merge.counter; }
+struct LineWithGifts { sku @0 :Text; quantity @1 :Int64; gifts @2 :Int64 $Merge.counter; }
+struct Cart { lines @0 :List(Line) $Merge.map("sku"); }
+struct CountedCart { lines @0 :List(CountedLine) $Merge.map("sku"); }
+struct CartWithGifts { lines @0 :List(LineWithGifts) $Merge.map("sku"); }
+struct Page { width @0 :Int64; height @1 :Int64; views @2 :Int64 $Merge.counter; }
+struct CountedPage { width @0 :Int64 $Merge.counter; height @1 :Int64; views @2 :Int64 $Merge.counter; }
+struct GroupedPage { size :group { width @0 :Int64; height @1 :Int64; } views @2 :Int64 $Merge.counter; }

@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""Runs the releases of releases_main.cpp on each other's data: at a start, and at a restore.
+
+Usage: releases_test.py PROGRAM [TEST...]
+"""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+import uuid
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "support"))
+from cluster import PATIENCE_S, Cluster
+
+PROGRAM = sys.argv.pop(1)
+SHIPPED = "(status = shipped, debt = 700, credit = 5)"
+
+
+class Shop(Cluster):
+    def __init__(self, settings="", nodes="a"):
+        super().__init__(PROGRAM, f'profile = "lan"\n[service.shop]\n{settings}', nodes)
+
+    def run_release(self, release="first", nodes=None):
+        self.kill_all()
+        self.start(nodes or self.ports, env=os.environ | {"RELEASE": release})
+        self.wait_until_ready()
+        return self
+
+    def refusal_of(self, release):
+        self.kill_all()
+        self.start("a", env=os.environ | {"RELEASE": release})
+        assert self.processes["a"].wait(PATIENCE_S) == 2, f"{release} was not refused"
+        return self.output("a").splitlines()[-1]
+
+    def call(self, path, body=None, node="a"):
+        method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": uuid.uuid4().hex})
+        return self.wait_until(path, lambda: (got := self.request(node, method, "/api/v1/services/shop/" + path, body, headers))[0] == 200 and got)[1]
+
+    def parcel(self, debt=0):
+        return self.call("Ship", {"debt": debt})["text"]
+
+    def votes(self, node="a"):
+        return {each["name"]: each["votes"] for each in self.call("poll/drinks", node=node).get("tallies", [])}
+
+    def vote(self, node, name, amount=1, **further):
+        self.call("poll/drinks/Vote", {"name": name, "amount": amount, **further}, node)
+
+    def command(self, *words, code=0, release="first"):
+        ran = subprocess.run([self.program, *words, "--config", self.config], cwd=self.directory, capture_output=True, text=True,
+                             env=os.environ | {"RELEASE": release})
+        assert ran.returncode == code, f"{words} exited with {ran.returncode}: {ran.stdout}{ran.stderr}"
+        return ran.stdout + ran.stderr
+
+    def backup(self):
+        self.command("backup", "--to", "backup")
+        return self.directory / "backup"
+
+
+class Annotations(unittest.TestCase):
+    def test_two_leaders_merge_votes_and_first_writes(self):
+        shop = self.enterContext(Shop('replication = "leader-leader"\nacknowledge = "async"', "ab")).run_release()
+        for name, amount in ("tea", 1), ("milk", 5):
+            shop.vote("a", name, amount)
+        shop.wait_until("the first votes", lambda: shop.votes("b") == {"tea": 1, "milk": 5})
+        shop.run_release(nodes="a").vote("a", "tea", 2)
+        shop.vote("a", "milk", withdraws=True)
+        shop.call("person/ann/Person", {"name": "Ann"})
+        shop.run_release(nodes="b").vote("b", "tea", 3)
+        shop.vote("b", "milk", 2)
+        shop.call("person/ann/Person", {"city": "Oslo"}, "b")
+        shop.run_release()
+        for node in "ab":
+            shop.call(f"person/from-{node}/Person", {"name": node}, node)
+        for node, other in "ab", "ba":
+            shop.wait_until("the other node's writes", lambda: shop.call(f"person/from-{other}", node=node).get("name") == other)
+            self.assertEqual((shop.votes(node), shop.call("person/ann", node=node)), ({"tea": 6, "milk": 2}, {"name": "Ann", "city": "Oslo"}))
+
+    def test_leaderless_counts_all_votes_and_a_restore_keeps_them(self):
+        shop = self.enterContext(Shop('replication = "leaderless"', "abc")).run_release()
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            list(pool.map(lambda node: [shop.vote(node, "tea") for _ in range(100)], "abc"))
+        self.assertEqual(shop.votes(), {"tea": 300})
+        backup = shop.backup()
+        shop.kill_all()
+        for settings in 'state = "rocksdb"', 'replication = "leader-leader"\npartitions = 2':
+            with Shop(settings) as target:
+                target.run_release().command("restore", "--from", backup)
+                target.vote("a", "tea")
+                self.assertEqual(target.votes(), {"tea": 301})
+
+    def test_a_nested_annotation_is_refused(self):
+        self.assertIn("Person: $Merge.fields would have no effect at Box.content", self.enterContext(Shop()).refusal_of("nested"))
+
+
+class Releases(unittest.TestCase):
+    def shipped_by(self, release):
+        shop = self.enterContext(Shop()).run_release(release)
+        shop.parcel(700)
+        return shop
+
+    def test_a_renumbering_at_the_end_of_a_type_is_refused(self):
+        shop = self.shipped_by("first")
+        self.assertIn("Paid.status.shipped @3 has changed its number from @2", shop.refusal_of("paid"))
+        self.assertIn("Debtless.credit @1 has changed its number from @2", shop.refusal_of("debtless"))
+        self.assertEqual(shop.run_release().parcel(), SHIPPED)
+
+    def test_a_restore_makes_the_check_of_a_start_and_takes_its_override(self):
+        shop = self.shipped_by("first")
+        backup = shop.backup()
+        override = re.search(r"--accept-schema-change \w{8}", shop.refusal_of("swapped"))[0]
+        shop.command("restore", "--verify-only", "--from", backup)
+        self.assertIn(override, shop.command("restore", "--verify-only", "--from", backup, release="swapped", code=1))
+        target = self.enterContext(Shop("partitions = 2")).run_release("swapped")
+        for wrong in [], ["--accept-schema-change", "00000000"]:
+            self.assertRegex(target.command("restore", "--from", backup, *wrong, code=1),
+                             f"credit @1 has changed its number from @2 .stored by version first.*{override}; nothing was changed")
+        self.assertEqual(target.parcel(), "(status = placed, credit = 0, debt = 0)")
+        target.command("restore", "--from", backup, *override.split())
+        self.assertEqual(target.run_release("swapped").parcel(), "(status = shipped, credit = 700, debt = 5)")
+        self.assertIn("has changed its number", target.refusal_of("first"))
+
+    def test_the_new_cluster_remembers_the_versions_of_the_backup(self):
+        backup = self.shipped_by("noted").backup()
+        target = self.enterContext(Shop()).run_release("first")
+        target.command("restore", "--from", backup)
+        self.assertEqual(target.parcel(), SHIPPED)
+        self.assertIn("count @3 has changed its type from Text to Int32 (stored by version noted)", target.refusal_of("counted"))
+        self.assertEqual(target.run_release("noted").parcel(), SHIPPED)
+
+
+if __name__ == "__main__":
+    unittest.main()

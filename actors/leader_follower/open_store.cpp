@@ -167,11 +167,12 @@ result<std::unique_ptr<replica_store>> run_store_loader(const ports& node_ports,
 class startup_recovery {
  public:
   startup_recovery(const ports& node_ports, const std::string& directory,
-                   const group_limits& limits, const state_engine& engine)
+                   const group_limits& limits, const state_engine& engine, peer_replicas peers)
       : ports_(node_ports),
         directory_(directory),
         limits_(limits),
         engine_(engine),
+        peers_(peers),
         recovery_path_(recovery_state_file(directory_)) {
     const auto boot = ports_.disk->boot_id();
     if (limits_.log.sync_interval > duration{0}) boot_id_ = boot != 0 ? boot : unknown_boot_id;
@@ -181,6 +182,8 @@ class startup_recovery {
     // The log may be scanned and quarantined without being opened.
     if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
       return flushed.error();
+    if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
+      return finished.error();
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
     const auto load_error = recovery ? errc::none : recovery.error().code;
     if (load_error == errc::corrupted) return replace_recovery_state(recovery.error().text);
@@ -189,14 +192,15 @@ class startup_recovery {
     if (recovery && recovery->diverged) {
       auto old_log = scan_log(*ports_.disk, directory_);
       auto rebuilt =
-          rebuild(directory_ + ": the leader lacked entries that this replica had committed", true);
+          rebuild(directory_ + ": the leader lacked entries that this replica had committed",
+                  quarantine_state::last_copy);
       if (rebuilt && old_log)
         (*rebuilt)->salvaged = {old_log->vote, recovery->votes_intact, recovery->rolled_back};
       return rebuilt;
     }
     auto opened = open();
     if (!opened && opened.error().code == errc::corrupted)
-      return rebuild(opened.error().text, true);
+      return rebuild(opened.error().text, quarantine_state::unexamined);
     if (!opened) return opened;
     auto copied = is_log_copied(*ports_.disk, directory_);
     if (!copied) return copied.error();
@@ -216,7 +220,7 @@ class startup_recovery {
     const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty && !mutant(bug::votes_after_disk_loss))
-      return rebuild(directory_ + ": the change log is missing", false);
+      return rebuild(directory_ + ": the change log is missing");
     return resume(std::move(*opened), std::move(*recovery));
   }
 
@@ -228,7 +232,7 @@ class startup_recovery {
   /// A damaged file beside an empty log says no more than an empty directory. If the replica
   /// recovered, its peers would conclude that the group exists, and no replica would create it.
   result<std::unique_ptr<replica_store>> replace_recovery_state(const std::string& damage) {
-    auto rebuilt = rebuild(damage, false);
+    auto rebuilt = rebuild(damage);
     if (!rebuilt || !is_empty(**rebuilt)) return rebuilt;
     return initialize(std::move(*rebuilt), true);
   }
@@ -319,18 +323,21 @@ class startup_recovery {
     if (maybe_rolled_back_)
       mark_rolled_back(initial);
     else if (!empty)
-      ports_.log->write(
-          severity::event,
-          recovery_path_ + ": is missing: this replica rejoins the quorum after catching up");
+      ports_.log->write(severity::event,
+                        recovery_path_ + ": is missing" +
+                            (peers_ == peer_replicas::none
+                                 ? ", and there is no other replica to catch up with"
+                                 : ": this replica rejoins the quorum after catching up"));
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, initial); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(initial));
   }
 
-  /// Restarts the replica in the `recovering` state, to be rebuilt from the leader. If `quarantine`
-  /// is true, moves the old log and snapshots aside. The non-voting state is persisted before any
-  /// old file is touched.
-  result<std::unique_ptr<replica_store>> rebuild(const std::string& reason, bool quarantine) {
+  /// Restarts the replica in the `recovering` state, to be rebuilt from the leader. With `aside`,
+  /// sets the old files aside in that state. The non-voting state is persisted before any old file
+  /// is touched.
+  result<std::unique_ptr<replica_store>> rebuild(const std::string& reason,
+                                                 std::optional<quarantine_state> aside = {}) {
     coverage_mark(coverage_point::data_corrupted);
     raft::recovery_state next{.kind = recovery_kind::recovering,
                               .disk_id = new_disk_id(),
@@ -339,16 +346,15 @@ class startup_recovery {
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
       return stored.error();
-    ports_.log->write(
-        severity::event,
-        "data is damaged and will be rebuilt from the other replicas" +
-            std::string{quarantine ? "; the old files are kept under names ending in .damaged"
-                                   : ""} +
-            ": " + reason);
-    if (quarantine)
-      for (const auto& name : {directory_, snapshot_directory(directory_)})
-        if (auto moved = understudy::quarantine_directory(*ports_.disk, name); !moved)
-          return moved.error();
+    std::string text = peers_ == peer_replicas::some
+                           ? "data is damaged and will be rebuilt from the other replicas"
+                           : "data is damaged, and there is no other replica to rebuild it from";
+    if (aside) {
+      auto files = quarantine_replica(ports_.disk, parent_of(directory_), *aside);
+      if (!files) return failure{files.error().code, reason + "; " + files.error().text};
+      text += "; the old files are kept in " + files->pattern();
+    }
+    ports_.log->write(severity::event, text + ": " + reason);
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));
@@ -362,6 +368,7 @@ class startup_recovery {
   const std::string& directory_;
   group_limits limits_;
   const state_engine& engine_;
+  peer_replicas peers_;
   std::string recovery_path_;
   /// The boot id to store in the recovery state; 0 if every entry is synced.
   std::uint64_t boot_id_ = 0;
@@ -394,8 +401,13 @@ std::string record_directory(const std::string& log_directory) {
 result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
                                                   const std::string& directory,
                                                   const group_limits& limits,
-                                                  const engine_ptr& engine) {
-  return startup_recovery{node_ports, directory, limits, *engine}.run();
+                                                  const engine_ptr& engine, peer_replicas peers) {
+  auto store = startup_recovery{node_ports, directory, limits, *engine, peers}.run();
+  if (!store) return store;
+  auto held = load_quarantines(node_ports.disk, parent_of(directory), *engine);
+  if (!held) return held.error();
+  (*store)->quarantines = std::move(*held);
+  return store;
 }
 
 }  // namespace understudy::raft

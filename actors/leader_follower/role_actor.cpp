@@ -211,6 +211,7 @@ void role_base::on_view_changed() {
 void role_base::maintain_state() {
   publish_size();
   if (store_->snapshots) store_->snapshots->advance();
+  if (!store_->quarantines.empty()) release_quarantines(*this);
   // Free cleared records on a background thread, because freeing millions of records is slow.
   if (auto cleared = store_->state->release_cleared())
     node().ports.executor->run(
@@ -371,6 +372,12 @@ std::string role_base::describe_membership() const {
   const auto assigned = group_->assignment_or_all_nodes();
   const bool is_recovering = !store_->recovery.counts_for_quorum();
   if (rules::is_retiring(assigned, node().id) || is_retired()) return {};
+  if (is_recovering && !store_->recovery.can_vote() && assigned.involved_nodes().size() == 1)
+    return name + " has lost data of " + group_->name + ", which has no other replica" +
+           (store_->quarantines.empty()
+                ? ""
+                : "; the damaged files are in " + store_->quarantines.back().files.pattern()) +
+           ": restore the data directory or a backup, or see what `recover` would keep";
   // Only a node whose own file has made it an initial replica can be unknown to the cluster.
   if (is_recovering && current.index().is_none() && node().view()->is_provisional)
     return "no leader is replicating to this node. If " + name +

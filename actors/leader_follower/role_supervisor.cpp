@@ -92,14 +92,17 @@ caf::behavior role_supervisor::make_behavior() {
 
 void role_supervisor::start_opening(lane job_lane) {
   node().registry->add(loading_key(group_->replica), handle());
+  const auto peers = group_->assignment_or_all_nodes().involved_nodes().size() > 1
+                         ? peer_replicas::some
+                         : peer_replicas::none;
   run_job(
       job_lane,
-      [ports = node().ports, spec = group_]() -> result<std::unique_ptr<replica_store>> {
+      [ports = node().ports, spec = group_, peers]() -> result<std::unique_ptr<replica_store>> {
         try {
           auto checked =
               ensure_partition_count(*ports.disk, spec->service.name(), spec->partition.count);
           if (!checked) return checked.error();
-          return open_store(ports, spec->directory, spec->limits, spec->engine);
+          return open_store(ports, spec->directory, spec->limits, spec->engine, peers);
         } catch (const std::exception& e) {
           return failure{errc::corrupted,
                          std::string{"the change log cannot be applied: "} + e.what()};

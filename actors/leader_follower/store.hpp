@@ -12,6 +12,7 @@
 
 #include "actors/leader_follower/reads/staleness_bound.hpp"
 #include "actors/leader_follower/recovery/epoch_history.hpp"
+#include "actors/leader_follower/recovery/quarantine_release.hpp"
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/replication/entry.hpp"
 #include "actors/leader_follower/requests/client_sessions.hpp"
@@ -86,6 +87,8 @@ struct replica_store {
   std::optional<change_feed> feed;                    ///< Empty until the first role starts.
   std::unique_ptr<log_backlog> backlog;               ///< Null until the first role starts.
   raft::recovery_state recovery;
+  /// The files that repairs have set aside, and that the peers have not replaced.
+  std::vector<held_quarantine> quarantines;
   /// The Raft vote rescued from a log that was set aside because it had diverged from the leader's
   /// log. The follower writes the vote into its new log before replying to a leader. Otherwise the
   /// replica could vote twice in one epoch.

@@ -6,7 +6,7 @@
 #include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
-#include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/quarantine.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -106,9 +106,17 @@ void replica_core::open(bool quarantine) {
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
        replica_group = std::move(journaled_group)]() -> result<std::unique_ptr<store>> {
-        if (quarantine)
-          if (auto moved = quarantine_directory(*ports.disk, replica_group.directory); !moved)
-            return moved.error();
+        const auto directory = parent_of(replica_group.directory);
+        if (auto finished = finish_quarantine(*ports.disk, directory); !finished)
+          return finished.error();
+        if (quarantine) {
+          auto files = quarantine_replica(ports.disk, directory, quarantine_state::unexamined);
+          if (!files) return files.error();
+          ports.log->write(severity::event, node + ": data of " + replica_group.name() +
+                                                " is damaged and will be rebuilt from the other "
+                                                "replicas; the old files are kept in " +
+                                                files->pattern());
+        }
         return store::open(ports, node, replica_group);
       },
       [this](auto opened) { on_opened(std::move(opened)); });
@@ -120,10 +128,16 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   if (!opened && opened.error().code == errc::corrupted) {
     enter(replica_phase::damaged);
     damage_ = opened.error().text;
-    return log_event(node + ": the change log of " + name_ +
-                     " is damaged and will be rebuilt once a replica that has the data is "
-                     "reachable: " +
-                     damage_);
+    if (group_.assignment.involved_nodes().size() > 1)
+      return log_event(node + ": the change log of " + name_ +
+                       " is damaged and will be rebuilt once a replica that has the data is "
+                       "reachable: " +
+                       damage_);
+    damage_ =
+        "the change log of " + name_ +
+        " is damaged, and there is no other replica; restore the data directory or a backup: " +
+        damage_;
+    return log_event(node + ": " + damage_);
   }
   if (!opened) {
     log_event(node + " cannot use its change log of " + name_ + ": " + opened.error().text);
@@ -161,9 +175,6 @@ void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const
   if (phase_ != replica_phase::damaged || !status.getInitialized()) return;
   if (!is_source(group_.assignment, from.node)) return;
   enter(replica_phase::opening);
-  log_event(self_.node().name + ": data of " + name_ +
-            " is damaged and will be rebuilt from the other replicas; the old log is kept in a "
-            "directory whose name ends in .damaged");
   open(/*quarantine=*/true);
 }
 

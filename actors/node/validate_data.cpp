@@ -29,9 +29,10 @@ status validate_data_directory(const cluster_config& config, disk& data) {
   for (const auto& service : config.services) {
     const auto valid = validate_service_data(service, data);
     if (!valid && valid.error().code == errc::corrupted)
-      return failure{errc::corrupted, data.real_path("") + ": " + valid.error().text +
-                                          "; copy this file from another node or, if the other "
-                                          "nodes have the data, empty only this data directory"};
+      return failure{errc::corrupted,
+                     data.real_path("") + ": " + valid.error().text +
+                         "; replace this file as docs/operate/recovery.md describes, or reset this "
+                         "node if its peers have the data"};
     if (!valid) return failure{valid.error().code, config.file + ": " + valid.error().text};
   }
   return done{};

@@ -3,6 +3,7 @@
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/quarantine.hpp"
 
 #include <fmt/format.h>
 
@@ -23,23 +24,17 @@ status create_mark(disk& storage, const std::string& directory, const std::strin
   return storage.sync_directory(directory);
 }
 
-/// Removes a file, or a directory with its contents. The caller syncs the parent directory.
-status remove_tree(disk& storage, const std::string& path) {
-  // Listing a file fails. If listing a directory fails, so does the removal of the directory.
-  if (const auto names = storage.list(path)) {
-    for (const auto& name : *names)
-      if (auto removed = remove_tree(storage, path + "/" + name); !removed) return removed;
-    if (auto synced = storage.sync_directory(path); !synced) return synced;
-  }
-  return storage.remove(path);
+/// Returns true for the entries of a replica's directory that a deletion leaves to the operator.
+bool outlives_replica(std::string_view name) {
+  return name == loss_journal_name || is_quarantine_name(name);
 }
 
-/// Durably removes all entries of `directory` but the log, the loss journal and the deletion mark.
+/// Durably removes the replica's entries of `directory`, but not the log and the deletion mark.
 status remove_all_but_log(disk& storage, const std::string& directory) {
   const auto names = storage.list(directory);
   if (!names) return names.error();
   for (const auto& name : *names)
-    if (name != deletion_mark && name != loss_journal_name && name != log_name)
+    if (name != deletion_mark && name != log_name && !outlives_replica(name))
       if (auto removed = remove_tree(storage, directory + "/" + name); !removed) return removed;
   return storage.sync_directory(directory);
 }
@@ -65,6 +60,8 @@ status delete_replica_files(const std::shared_ptr<disk>& storage, const std::str
   // Fence the background jobs that the stopped replica has left behind.
   for (const auto* name : {"/log", "/snapshots"})
     (void)acquire_directory(storage, directory + name);
+  if (auto finished = finish_quarantine(*storage, directory); !finished) return finished;
+  if (auto removed = remove_replaced_quarantines(*storage, directory); !removed) return removed;
   // The log goes last. On a full disk, the other files thus make room for the loss journal.
   if (auto removed = remove_all_but_log(*storage, directory); !removed) return removed;
   if (auto removed = remove_log(*storage, directory, journal_losses); !removed) return removed;
@@ -90,7 +87,7 @@ result<directory_state> inspect_replica_directory(disk& storage, const std::stri
   if (!names) return names.error();
   directory_state state;
   for (const std::string_view name : *names) {
-    state.has_files |= name != loss_journal_name;
+    state.has_files |= !outlives_replica(name);
     state.is_deleting |= name == deletion_mark;
     if (name.starts_with(since_prefix))
       state.since =

@@ -7,7 +7,8 @@
 /// again has a newer version, and therefore starts empty.
 ///
 /// The empty file `deleting` is durable before the first file is deleted, and is removed last, so
-/// the next start completes an interrupted deletion. The loss journal is never deleted.
+/// the next start completes an interrupted deletion. The loss journal is never deleted, and
+/// neither are files that a repair has set aside and that no peer has replaced.
 ///
 /// Source: the replica ids and range tombstones of CockroachDB.
 
@@ -23,7 +24,7 @@ namespace understudy {
 
 /// What a replica's directory holds.
 struct directory_state {
-  bool has_files = false;    ///< True if the directory holds more than the loss journal.
+  bool has_files = false;    ///< True if the directory holds files of a replica.
   bool is_deleting = false;  ///< True if a deletion has not finished.
   std::uint64_t since = 1;   ///< The assignment version that created the replica.
 };

@@ -465,6 +465,14 @@ result<record_store::decoded_chunk> record_store::decode_chunk(std::string_view 
   return decoded;
 }
 
+std::optional<version_vector> vector_of_chunk(std::string_view chunk) {
+  varint_reader in{chunk};
+  if (in.byte() != chunk_format_version) return std::nullopt;
+  (void)in.varint();  // The first slot.
+  (void)in.varint();  // The end of the slots.
+  return in.ok() ? version_vector::decode(chunk) : std::nullopt;
+}
+
 status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* conflicts) {
   auto decoded = decode_chunk(bytes);
   if (!decoded) return decoded.error();

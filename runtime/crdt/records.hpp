@@ -231,4 +231,7 @@ class record_store {
 /// Returns the range [begin, end) of the slots of a valid chunk from record_store::write_chunk().
 std::pair<std::uint64_t, std::uint64_t> slots_of_chunk(std::string_view chunk);
 
+/// Returns the entries that a snapshot chunk includes, or nullopt if the chunk is malformed.
+std::optional<version_vector> vector_of_chunk(std::string_view chunk);
+
 }  // namespace understudy::crdt

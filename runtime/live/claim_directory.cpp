@@ -14,6 +14,13 @@ failure wrong_owner_error(const live_disk& storage, const std::string& found,
               " cannot use it; set 'data' to another directory, or move this directory away"};
 }
 
+failure unknown_owner_error(const live_disk& storage, const std::string& found,
+                            const std::string& expected) {
+  auto error = wrong_owner_error(storage, found, expected);
+  error.text += ". If the directory holds this node's data, see docs/operate/recovery.md";
+  return error;
+}
+
 // Returns true for files that may exist in an unclaimed data directory: files that the file system
 // creates, and leftovers of an interrupted claim.
 bool is_ignorable_file(const std::string& name) {
@@ -37,13 +44,13 @@ status check_claimable(live_disk& storage, const std::string& cluster, const std
   }
   const auto& error = stored.error();
   if (error.code == errc::corrupted)
-    return wrong_owner_error(storage, "has an unreadable MANIFEST file", requester);
+    return unknown_owner_error(storage, "has an unreadable MANIFEST file", requester);
   if (error.code != errc::not_found)
     return failure{error.code, "data directory " + storage.directory() + ": " + error.text};
   auto names = storage.list("");
   if (!names) return names.error();
   if (!std::all_of(names->begin(), names->end(), is_ignorable_file))
-    return wrong_owner_error(storage, "holds other files but no MANIFEST", requester);
+    return unknown_owner_error(storage, "holds other files but no MANIFEST", requester);
   return done{};
 }
 

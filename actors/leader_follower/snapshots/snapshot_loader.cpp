@@ -68,7 +68,29 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
                                         to_string(log_.first_index()) +
                                         " and no snapshot reaches up to it"};
   }
+  if (auto covered = check_unused_states(); !covered) return covered.error();
   return std::move(newest_);
+}
+
+/// Fails if the files that clean_up() would delete have entries that the replica lacks. A database
+/// holds only entries that the log had synced, so the log has then lost its end. The exception is
+/// the database of an interrupted installation, whose entries the leader has.
+status snapshot_loader::check_unused_states() const {
+  const auto last = std::max(log_.last_index(), newest_ ? newest_->info.id.index : log_index{});
+  if (skipped_index_ > last) return *unusable_reason_;
+  // The replica's own database is in use, so any other is left over from an installation.
+  if (newest_ && !newest_->info.contains_records()) return done{};
+  const auto numbers = list_states(records_);
+  if (!numbers) return numbers.error();
+  for (const auto number : *numbers) {
+    auto applied = engine_.read_applied(records_, number);
+    if (applied && applied->index > std::max(last, incoming_index_))
+      return failure{errc::corrupted,
+                     state_directory(records_, number) + ": the records are those of entry " +
+                         to_string(applied->index) + ", but the change log ends with entry " +
+                         to_string(last)};
+  }
+  return done{};
 }
 
 std::vector<snapshot_info> snapshot_loader::take_usable() {
@@ -86,7 +108,10 @@ status snapshot_loader::clean_up(understudy::state& live_state) {
 
 status snapshot_loader::visit_file(const snapshot_name& name) {
   // Keep a partial download, which can be resumed.
-  if (name.kind == snapshot_kind::incoming) return done{};
+  if (name.kind == snapshot_kind::incoming) {
+    incoming_index_ = std::max(incoming_index_, name.index);
+    return done{};
+  }
   const bool finished = name.kind != snapshot_kind::partial;
   if (finished && usable_.size() < usable_max) {
     auto loaded = load(name);
@@ -142,15 +167,11 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
       auto created = state_of(found.info);
       if (!created && is_skippable(created.error().code)) {
         if (!unusable_reason_) unusable_reason_ = created.error();
+        skipped_index_ = std::max(skipped_index_, found.info.id.index);
         return false;
       }
       if (!created) return created.error();
       found.state = std::move(*created);
-      if (auto consistent = check_consistency(found.info, *found.state); !consistent) {
-        unusable_reason_ = consistent.error();
-        found.state.reset();
-        return false;
-      }
     }
     if (found.info.contains_records())
       found.state->apply({}, {found.info.id.index, found.info.id.epoch});
@@ -166,30 +187,32 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
 /// reaches this function only if empty, creates an empty state.
 result<std::unique_ptr<understudy::state>> snapshot_loader::state_of(const snapshot_info& info) {
   if (info.contains_records()) return engine_.create(records_, ports_.random->next() | 1);
-  auto opened = engine_.open(records_, info.store);
-  if (!opened && opened.error().code == errc::not_found)
-    return failure{errc::corrupted, state_directory(records_, info.store.number) +
-                                        ": the records that the snapshot of entry " +
-                                        to_string(info.id.index) + " references are missing"};
-  return opened;
+  // RocksDB takes a truncated MANIFEST for an older version of the database, and opening that
+  // version would delete the newer table files.
+  if (info.store.engine == engine_.name())
+    if (auto consistent = check_consistency(info); !consistent) return consistent.error();
+  return engine_.open(records_, info.store);
 }
 
 /// Checks that a disk-based engine's applied position is either the snapshot's last entry or a
 /// later entry in the log.
-status snapshot_loader::check_consistency(const snapshot_info& info,
-                                          const understudy::state& records) const {
-  if (info.contains_records()) return done{};
-  const auto applied = records.applied();
+status snapshot_loader::check_consistency(const snapshot_info& info) const {
+  const auto path = state_directory(records_, info.store.number);
+  auto applied = engine_.read_applied(records_, info.store.number);
+  if (!applied && applied.error().code == errc::not_found)
+    return failure{errc::corrupted, path + ": the records that the snapshot of entry " +
+                                        to_string(info.id.index) + " references are missing"};
+  if (!applied) return applied.error();
   const auto snapshot_entry = entry_id{info.id.index, info.id.epoch};
-  const bool extends_snapshot = applied.index > info.id.index &&
-                                log_.epoch_at(applied.index) == applied.epoch &&
+  const bool extends_snapshot = applied->index > info.id.index &&
+                                log_.epoch_at(applied->index) == applied->epoch &&
                                 log_.epoch_at(info.id.index) == info.id.epoch;
-  if (applied == snapshot_entry || extends_snapshot) return done{};
-  return failure{errc::corrupted,
-                 state_directory(records_, info.store.number) +
-                     ": the records are those of entry " + to_string(applied.index) + " of epoch " +
-                     to_string(applied.epoch) + ", which do not match the snapshot of entry " +
-                     to_string(info.id.index) + " and the change log"};
+  if (*applied == snapshot_entry || extends_snapshot) return done{};
+  return failure{errc::corrupted, path + ": the records are those of entry " +
+                                      to_string(applied->index) + " of epoch " +
+                                      to_string(applied->epoch) +
+                                      ", which do not match the snapshot of entry " +
+                                      to_string(info.id.index) + " and the change log"};
 }
 
 /// Rereads the snapshot and succeeds only if the same corruption is found again. The snapshot may

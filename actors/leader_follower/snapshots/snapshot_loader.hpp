@@ -8,7 +8,8 @@
 ///
 /// A snapshot that fails verification twice is set aside (quarantined). A snapshot is skipped if
 /// the engine files that it refers to are missing, corrupted or from a different engine. Unused
-/// files are deleted only after the replica has opened successfully (clean_up()).
+/// files are deleted only after the replica has opened successfully (clean_up()), and only if the
+/// log or the loaded snapshot has all their entries.
 ///
 /// Errors: corrupted, invalid_config or newer_format if no usable snapshot covers the compacted
 /// part of the log, and disk errors.
@@ -89,7 +90,8 @@ class snapshot_loader {
   result<bool> load(const snapshot_name& name);
   result<bool> adopt(loaded_snapshot&& found);
   result<std::unique_ptr<understudy::state>> state_of(const snapshot_info& info);
-  status check_consistency(const snapshot_info& info, const understudy::state& records) const;
+  status check_consistency(const snapshot_info& info) const;
+  status check_unused_states() const;
   status confirm_corruption(const failure& corruption, const std::string& path,
                             bool load_metadata) const;
   status quarantine(const std::string& path);
@@ -102,6 +104,8 @@ class snapshot_loader {
   std::optional<loaded_snapshot> newest_;
   std::vector<snapshot_info> usable_;
   std::vector<std::string> obsolete_;
+  log_index skipped_index_;   ///< The highest index of a snapshot whose engine files are unusable.
+  log_index incoming_index_;  ///< The highest index of a snapshot that was being received.
   std::optional<failure>
       unusable_reason_;  ///< Why a snapshot that references engine files could not be used.
 };

@@ -1,7 +1,6 @@
 #include "actors/multi_writer/conflicts/log_salvage.hpp"
 
 #include "actors/multi_writer/requests/request_metadata.hpp"
-#include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -14,8 +13,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The file that marks a quarantined log as salvaged.
-constexpr const char* done_marker_file = "read";
 /// The delay after each limits::chunk_bytes, which lets other work run.
 constexpr duration pause = 1ms;
 constexpr duration journal_retry_interval = 10s;
@@ -30,25 +27,37 @@ void for_each_uncovered(std::string_view batch, const crdt::version_vector& know
     if (!known.covers(next.id)) f(next);
 }
 
-/// Returns the batches in segment number `file` that have entries beyond `known`. Returns nullopt
-/// if the segment does not exist or the log is already salvaged.
-result<std::optional<std::deque<entry_bytes>>> read_uncovered_batches(
-    disk& storage, const std::string& log, std::size_t file, const crdt::version_vector& known) {
-  auto names = storage.list(log);
-  if (!names) return names.error();
-  const std::optional<std::deque<entry_bytes>> nothing;
-  if (std::ranges::find(*names, done_marker_file) != names->end()) return nothing;
+struct salvaged_segment {
+  std::deque<entry_bytes> batches;       ///< The batches with entries that the replica lacks.
+  crdt::version_vector snapshot_vector;  ///< The entries that the snapshot chunks include.
+};
+
+/// Reads segment number `file` for a replica that has the entries `known`. Returns nullopt if the
+/// segment does not exist.
+result<std::optional<salvaged_segment>> read_uncovered_batches(disk& storage,
+                                                               const std::string& log,
+                                                               std::size_t file,
+                                                               const crdt::version_vector& known) {
   auto read = salvage_entries(storage, log, file);
   if (!read) return read.error();
-  if (!*read) return nothing;
-  std::deque<entry_bytes> found;
+  if (!*read) return std::optional<salvaged_segment>{};
+  salvaged_segment found;
   for (auto& each : **read) {
+    const auto type = record_type_of(*each);
+    if (type == log_record_type::snapshot_chunk || type == log_record_type::received_chunk)
+      if (const auto included = crdt::vector_of_chunk(std::string_view{*each}.substr(1)))
+        found.snapshot_vector.merge(*included);
     bool has_new_entries = false;
-    if (record_type_of(*each) == log_record_type::entry_batch)
+    if (type == log_record_type::entry_batch)
       for_each_uncovered(*each, known, [&](const crdt::entry&) { has_new_entries = true; });
-    if (has_new_entries) found.push_back(std::move(each));
+    if (has_new_entries) found.batches.push_back(std::move(each));
   }
   return std::optional{std::move(found)};
+}
+
+void report_unread_log(node_actor& self, const group& replica_group, const failure& error) {
+  self.node().ports.log->write(severity::error, "damaged_log_not_read",
+                               {{"service", replica_group.name()}, {"reason", error.text}});
 }
 
 }  // namespace
@@ -62,7 +71,27 @@ void log_salvage::tick() {
   final_pass_ = has_all_peer_entries();
   if (phase_ == phase::waiting && !final_pass_) return;
   phase_ = phase::reading;
+  after_pass_ = phase::finished;
+  self_.run_job(
+      lane::bulk,
+      [disk = self_.node().ports.disk, directory = parent_of(group_.directory)] {
+        return list_quarantines(*disk, directory);
+      },
+      [this](result<std::vector<quarantine>> found) {
+        logs_.clear();
+        if (!found) report_unread_log(self_, group_, found.error());
+        if (found) logs_.assign(found->begin(), found->end());
+        std::erase_if(logs_, [](const quarantine& each) {
+          return each.state != quarantine_state::unexamined;
+        });
+        read_next_log();
+      });
+}
+
+void log_salvage::read_next_log() {
+  if (logs_.empty()) return void(phase_ = after_pass_);
   unrecovered_count_ = 0;
+  snapshot_vector_ = {};
   read_segment(0);
 }
 
@@ -78,17 +107,19 @@ bool log_salvage::has_all_peer_entries() const {
 void log_salvage::read_segment(std::size_t file) {
   self_.run_job(
       lane::bulk,
-      [disk = self_.node().ports.disk, log = group_.directory + ".damaged", file,
+      [disk = self_.node().ports.disk, log = logs_.front().path("log"), file,
        known = store_.records().applied()] {
         return read_uncovered_batches(*disk, log, file, known);
       },
-      [this, file](result<std::optional<std::deque<entry_bytes>>> found) {
-        if (!found)
-          self_.node().ports.log->write(
-              severity::error, "damaged_log_not_read",
-              {{"service", group_.name()}, {"reason", found.error().text}});
-        if (!found || !*found) return finish(found && file > 0);
-        batches_ = std::move(**found);
+      [this, file](result<std::optional<salvaged_segment>> found) {
+        if (!found) {
+          report_unread_log(self_, group_, found.error());
+          logs_.pop_front();
+          return read_next_log();
+        }
+        if (!*found) return finish_log();
+        batches_ = std::move((*found)->batches);
+        snapshot_vector_.merge((*found)->snapshot_vector);
         resume(file);
       });
 }
@@ -128,22 +159,45 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
   });
 }
 
-/// Ends a pass over the damaged log. `had_segments` is true if the pass read at least one segment.
-void log_salvage::finish(bool had_segments) {
-  phase_ = unrecovered_count_ > 0 && !final_pass_ ? phase::waiting : phase::finished;
-  if (!had_segments || phase_ == phase::waiting) return;
+/// Ends the pass over one log. Before the final pass, a peer may still supply the missing entries.
+void log_salvage::finish_log() {
+  const auto& applied = store_.records().applied();
+  const bool is_replaced = unrecovered_count_ == 0 && applied.covers(snapshot_vector_);
+  if (!is_replaced && !final_pass_) {
+    if (unrecovered_count_ > 0) after_pass_ = phase::waiting;
+    logs_.pop_front();
+    return read_next_log();
+  }
+  const auto& node = self_.node();
   if (recovered_count_ + unrecovered_count_ > 0)
-    self_.node().ports.log->write(
-        severity::event, self_.node().name + ": salvaged the damaged log of " + group_.name() +
-                             ": recovered " + std::to_string(recovered_count_) +
-                             " writes, and recorded " + std::to_string(unrecovered_count_) +
-                             " unrecoverable writes in the loss journal");
+    node.ports.log->write(severity::event,
+                          node.name + ": salvaged the damaged log of " + group_.name() +
+                              ": recovered " + std::to_string(recovered_count_) +
+                              " writes, and recorded " + std::to_string(unrecovered_count_) +
+                              " unrecoverable writes in the loss journal");
+  recovered_count_ = 0;
+  if (!is_replaced)
+    node.ports.log->write(severity::event, node.name + " keeps " + logs_.front().pattern() +
+                                               ", because " + group_.name() +
+                                               " continues without some of their writes. Delete "
+                                               "these directories once you no longer need them");
+  conclude(is_replaced ? quarantine_state::replaced : quarantine_state::kept, applied);
+}
+
+/// Records the outcome once the entries `applied` are durable, because no pass reads the log again.
+void log_salvage::conclude(quarantine_state outcome, const crdt::version_vector& applied) {
+  if (!store_.log().durable_vector().covers(applied))
+    return self_.after(self_.node().timing.leader_heartbeat,
+                       [this, outcome, applied] { conclude(outcome, applied); });
   self_.run_job(
       lane::bulk,
-      [disk = self_.node().ports.disk, log = group_.directory + ".damaged"] {
-        return replace_file(*disk, log + "/" + done_marker_file, "This log has been salvaged.\n");
+      [disk = self_.node().ports.disk, files = logs_.front(), outcome] {
+        return conclude_quarantine(*disk, files, outcome);
       },
-      [](const status&) {});  // Without the marker, the next start repeats the salvage.
+      [this](const status&) {  // After an error, the next start repeats the salvage.
+        logs_.pop_front();
+        read_next_log();
+      });
 }
 
 }  // namespace understudy::multi_writer

@@ -6,15 +6,17 @@
 /// The salvage reads the quarantined segments on the executor and applies the missing entries as if
 /// a peer had sent them. Anti-entropy then replicates the entries. An entry that depends on a
 /// corrupted entry cannot be applied. Once all peers are serving and none has the dependency, the
-/// entry's request goes into the loss journal. A marker file records completion. The salvage is
-/// idempotent, and restarts after an interruption or a failed journal write.
+/// entry's request goes into the loss journal. The salvage is idempotent, and restarts after an
+/// interruption or a failed journal write. It reads the quarantines of a replica oldest first.
 ///
-/// Snapshot chunks are not read, so writes that exist only in the corrupted log's snapshot are not
-/// recovered.
+/// Snapshot chunks are not merged, so writes that exist only in the corrupted log's snapshot are
+/// not recovered. A quarantine with such writes, or with entries that could not be applied, is
+/// `kept`. Any other is `replaced` (runtime/storage/quarantine.hpp).
 
 #include <understudy/actor.hpp>
 
 #include "actors/multi_writer/replication/peer_table.hpp"
+#include "runtime/storage/quarantine.hpp"
 
 #include <deque>
 #include <functional>
@@ -52,10 +54,12 @@ class log_salvage {
   enum class phase : unsigned char { unread, reading, waiting, finished };
 
   bool has_all_peer_entries() const;
+  void read_next_log();
   void read_segment(std::size_t file);
   void resume(std::size_t file);
   void salvage_batch(const entry_bytes& batch);
-  void finish(bool had_segments);
+  void finish_log();
+  void conclude(quarantine_state outcome, const crdt::version_vector& applied);
 
   node_actor& self_;
   const group& group_;
@@ -63,11 +67,14 @@ class log_salvage {
   const peer_table& peers_;
   callbacks callbacks_;
   phase phase_ = phase::unread;
-  bool final_pass_ = false;  ///< True if no peer can supply further dependencies.
+  bool final_pass_ = false;             ///< True if no peer can supply further dependencies.
+  phase after_pass_ = phase::finished;  ///< The phase that follows the current pass.
+  std::deque<quarantine> logs_;         ///< The logs that the current pass has not finished.
   std::deque<entry_bytes> batches_;
+  crdt::version_vector snapshot_vector_;  ///< The entries in the current log's snapshot chunks.
   crdt::version_vector salvaged_vector_;
-  std::size_t recovered_count_ = 0;    ///< Entries that were applied.
-  std::size_t unrecovered_count_ = 0;  ///< Entries that the current pass could not apply.
+  std::size_t recovered_count_ = 0;    ///< Entries of the current log that were applied.
+  std::size_t unrecovered_count_ = 0;  ///< Entries of the current log that could not be applied.
   time_point retry_at_{};              ///< The earliest time of the next pass.
 };
 

@@ -5,20 +5,6 @@
 
 namespace understudy {
 
-status quarantine_directory(disk& storage, const std::string& directory) {
-  const auto quarantine_path = directory + ".damaged";
-  auto old_files = storage.list(quarantine_path);
-  if (!old_files) return old_files.error();
-  for (const auto& file : *old_files)
-    if (auto removed = storage.remove(quarantine_path + "/" + file); !removed) return removed;
-  if (auto removed = storage.remove(quarantine_path);
-      !removed && removed.error().code != errc::not_found)
-    return removed;
-  auto moved = storage.rename(directory, quarantine_path);
-  if (!moved && moved.error().code != errc::not_found) return moved;
-  return storage.sync_directory(parent_of(directory));
-}
-
 result<std::optional<std::vector<entry_bytes>>> salvage_entries(disk& storage,
                                                                 const std::string& directory,
                                                                 std::size_t segment_position) {

@@ -1,6 +1,5 @@
 #pragma once
-/// Helpers for corrupted files: confirming the corruption, quarantining the files, and salvaging
-/// the readable log entries.
+/// Helpers for corrupted files: confirming the corruption, and salvaging the readable log entries.
 ///
 /// Corruption counts as confirmed only if two reads find the corruption at the same location. A
 /// transient memory or bus error must not cause the node to discard intact data.
@@ -31,10 +30,6 @@ auto retry_if_corrupted(const F& read) -> decltype(read()) {
   if (second || second.error().text == first.error().text) return second;
   return inconsistent_reads_error(first.error().text + "; " + second.error().text);
 }
-
-/// Renames a directory to NAME.damaged for later inspection, replacing any earlier directory of
-/// that name. The rename is durable on return. A missing directory is not an error.
-status quarantine_directory(disk& storage, const std::string& directory);
 
 /// Returns the readable entries of one segment of a corrupted log, in file order.
 /// `segment_position` counts the log's segments from 0, oldest first. Returns nullopt if the

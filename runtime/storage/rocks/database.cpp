@@ -88,7 +88,8 @@ std::optional<rocksdb::Status> flush_listener::background_error() const {
 }
 
 result<std::shared_ptr<database>> database::open(rocksdb::Options options, const std::string& path,
-                                                 bool create) {
+                                                 access mode) {
+  const bool create = mode == access::create;
   std::error_code error;
   if (!create && !std::filesystem::exists(path + "/CURRENT", error))
     return failure{errc::not_found, path + ": there is no database"};
@@ -102,7 +103,8 @@ result<std::shared_ptr<database>> database::open(rocksdb::Options options, const
 #else
   rocksdb::DB* opened = nullptr;
 #endif
-  const auto outcome = rocksdb::DB::Open(options, path, &opened);
+  const auto outcome = mode == access::read ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
+                                            : rocksdb::DB::Open(options, path, &opened);
   if (!outcome.ok()) return to_failure(outcome, path);
   std::shared_ptr<database> instance{new database{path, std::move(listener)}};
   instance->db_ = std::unique_ptr<rocksdb::DB>{std::move(opened)};

@@ -72,12 +72,17 @@ class flush_listener final : public rocksdb::EventListener {
   std::atomic<std::uint64_t> flushed_sequence_{0};
 };
 
+enum class access : unsigned char {
+  create,  ///< Creates the database, which must not exist yet.
+  write,   ///< Opens the database, and deletes the table files that its MANIFEST does not list.
+  read,    ///< Opens the database without changing any file.
+};
+
 class database : public std::enable_shared_from_this<database> {
  public:
-  /// Opens the database at `path`. If `create` is true, creates the database, which must not exist
-  /// yet. Otherwise fails with `not_found` if the database does not exist.
+  /// Opens the database at `path`. Fails with `not_found` if the database must exist, but does not.
   static result<std::shared_ptr<database>> open(rocksdb::Options options, const std::string& path,
-                                                bool create);
+                                                access mode);
   ~database() { close(); }
   database(const database&) = delete;
   database& operator=(const database&) = delete;

@@ -38,7 +38,7 @@ class rocks_state_engine final : public state_engine {
                                         std::uint64_t number) const override {
     if (auto created = make_log_directory(*location.storage, location.directory); !created)
       return created.error();
-    auto opened = open_state(location, number, true);
+    auto opened = open_state(location, number, rocks::access::create);
     if (!opened) return opened.error();
     // RocksDB syncs the files in its directory, but not the name of that directory.
     if (auto synced = location.storage->sync_directory(location.directory); !synced)
@@ -49,20 +49,29 @@ class rocks_state_engine final : public state_engine {
   result<std::unique_ptr<state>> open(const state_location& location,
                                       const store_name& store) const override {
     if (store.engine != engine_name) return engine_mismatch_error(location, store, engine_name);
-    auto opened = open_state(location, store.number, false);
+    auto opened = open_state(location, store.number, rocks::access::write);
     if (!opened) return opened.error();
     if (auto loaded = (*opened)->load(); !loaded) return loaded.error();
     return std::unique_ptr<state>{std::move(*opened)};
   }
 
+  result<entry_id> read_applied(const state_location& location,
+                                std::uint64_t number) const override {
+    auto opened = open_state(location, number, rocks::access::read);
+    if (!opened) return opened.error();
+    if (auto loaded = (*opened)->load(); !loaded) return loaded.error();
+    return (*opened)->applied();
+  }
+
  private:
   result<std::unique_ptr<rocks::rocks_state>> open_state(const state_location& location,
-                                                         std::uint64_t number, bool create) const {
+                                                         std::uint64_t number,
+                                                         rocks::access mode) const {
     const auto path = location.storage->real_path(state_directory(location, number));
     if (path.empty())
       return failure{errc::invalid_config,
                      "state = \"rocksdb\" needs a real disk; use \"memory\" in a simulation"};
-    auto opened = rocks::database::open(options(), path, create);
+    auto opened = rocks::database::open(options(), path, mode);
     if (!opened) return opened.error();
     return std::make_unique<rocks::rocks_state>(
         std::move(*opened), store_name{std::string{engine_name}, number}, limits_.memtable_bytes);

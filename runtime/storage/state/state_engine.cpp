@@ -1,5 +1,6 @@
 #include "runtime/storage/state/state_engine.hpp"
 
+#include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 #include <fmt/format.h>
@@ -17,6 +18,11 @@ class memory_state_engine final : public state_engine {
   result<std::unique_ptr<state>> open(const state_location& location,
                                       const store_name& store) const override {
     return engine_mismatch_error(location, store, name());
+  }
+  result<entry_id> read_applied(const state_location& location,
+                                std::uint64_t number) const override {
+    return failure{errc::invalid_config,
+                   state_directory(location, number) + ": state = \"memory\" reads no database"};
   }
 };
 
@@ -37,6 +43,15 @@ engine_ptr memory_engine() {
 
 std::string state_directory(const state_location& location, std::uint64_t number) {
   return fmt::format("{}/{:016x}", location.directory, number);
+}
+
+result<std::vector<std::uint64_t>> list_states(const state_location& location) {
+  const auto names = location.storage->list(location.directory);
+  if (!names) return names.error();
+  std::vector<std::uint64_t> numbers;
+  for (const auto& name : *names)
+    if (const auto number = parse_hexadecimal(name)) numbers.push_back(*number);
+  return numbers;
 }
 
 status remove_state(const state_location& location, std::uint64_t number) {

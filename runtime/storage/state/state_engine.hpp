@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace understudy {
 
@@ -35,6 +36,10 @@ class state_engine {
   /// created the state, or with `not_found`, `corrupted`, `newer_format` or a disk error.
   virtual result<std::unique_ptr<state>> open(const state_location& location,
                                               const store_name& store) const = 0;
+  /// Returns the last entry that the state `number` has on disk. Unlike open(), this function
+  /// changes no file. Fails like open(), and also for a state that was never flushed.
+  virtual result<entry_id> read_applied(const state_location& location,
+                                        std::uint64_t number) const = 0;
 };
 using engine_ptr = std::shared_ptr<const state_engine>;
 
@@ -42,6 +47,8 @@ engine_ptr memory_engine();
 
 /// Returns the directory of the on-disk key-value state that was created with `number`.
 std::string state_directory(const state_location& location, std::uint64_t number);
+/// Returns the numbers of the on-disk key-value states in `location`.
+result<std::vector<std::uint64_t>> list_states(const state_location& location);
 /// Deletes the on-disk key-value state that was created with `number`, if that state exists.
 status remove_state(const state_location& location, std::uint64_t number);
 /// Deletes all states in `location` except the state `kept_number`. If `kept_number` is 0, deletes

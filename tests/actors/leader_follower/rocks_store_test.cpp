@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <set>
 #include <thread>
 
 namespace understudy::test {
@@ -350,6 +351,46 @@ TEST_F(RocksStore, RecoversFromInstalledSnapshotBeforeLogReset) {
   EXPECT_EQ(store_->state->size(), 1u);
   EXPECT_EQ(*store_->state->get("sent"), "by the leader");
   EXPECT_EQ(databases().size(), 1u) << "the previous database is deleted";
+}
+
+// No snapshot refers to the database yet, so a start normally rebuilds it from the log.
+TEST_F(RocksStore, KeepsADatabaseThatIsAheadOfTheLog) {
+  open(rocks_);
+  fill(50);
+  ASSERT_TRUE(store_->state->persistence()->flush_and_wait());
+  crash();
+  const auto before = databases();
+  std::filesystem::remove_all(home_ / "lists/log");
+  open(rocks_);
+  EXPECT_FALSE(store_->recovery.counts_for_quorum());
+  EXPECT_EQ(*ports_.disk->list("lists/records.damaged"), before);
+  ASSERT_EQ(store_->quarantines.size(), 1u);
+  EXPECT_EQ(store_->quarantines.front().last_entry, (entry_id{{51}, {1}}));
+}
+
+// RocksDB takes the rest of its MANIFEST for an older version, which has fewer table files.
+TEST_F(RocksStore, KeepsTheTableFilesOfATruncatedManifest) {
+  namespace fs = std::filesystem;
+  const auto files_with = [](const std::string& directory, std::string_view text) {
+    std::set<fs::path> found;
+    for (const auto& each : fs::directory_iterator{directory})
+      if (each.path().filename().string().find(text) != std::string::npos)
+        found.insert(each.path().filename());
+    return found;
+  };
+  open(rocks_);
+  fill(500);
+  take_snapshot();
+  const auto manifest = path_of_database() / *files_with(path_of_database(), "MANIFEST").begin();
+  const auto older_size = fs::file_size(manifest);
+  fill(1000);
+  take_snapshot();
+  crash();
+  const auto name = databases().front();
+  const auto tables = files_with(path_of_database(), ".sst");
+  fs::resize_file(manifest, older_size);
+  open(rocks_);
+  EXPECT_EQ(files_with(home_ / ("lists/records.damaged/" + name), ".sst"), tables);
 }
 
 // A crash during snapshot installation leaves a database that no snapshot refers to.

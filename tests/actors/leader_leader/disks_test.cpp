@@ -246,6 +246,30 @@ TEST(LeaderLeaderDisks, UnreplicatedWritesAreRecoveredFromACorruptLog) {
   });
 }
 
+// The writes that only c had are lost with the start of its log. The second log has no such writes.
+TEST(LeaderLeaderDisks, ARepairDeletesOnlyTheLogsThatThePeersHaveReplaced) {
+  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  ASSERT_TRUE(all_lead(cluster));
+  auto& disk = cluster.node("c").disk();
+  const auto write_and_repair = [&] {
+    for (int i = 0; i < 20; ++i) add_now(cluster, "c", "x");
+    cluster.advance(1s);
+    cluster.node("c").crash();
+    damage_log(cluster, "c");
+    cluster.network().heal();
+    cluster.node("c").start();
+    cluster.advance(10s);
+  };
+  cluster.network().isolate({"c"});
+  write_and_repair();
+  const auto first = disk.list(std::string{log_files} + ".damaged");
+  write_and_repair();
+  write_and_repair();
+  EXPECT_EQ(disk.list(std::string{log_files} + ".damaged"), first);
+  EXPECT_TRUE(disk.is_directory(std::string{log_files} + ".damaged-2"));
+  EXPECT_FALSE(disk.is_directory(std::string{log_files} + ".damaged-3"));
+}
+
 // All change logs are corrupt, so no node can send a snapshot. No node sets a log aside until one
 // peer has an intact log again.
 TEST(LeaderLeaderDisks, CorruptLogsAreKeptUntilAPeerHasAnIntactLog) {

@@ -47,7 +47,7 @@ class OperatedCluster(Cluster):
     """A cluster with the profile `lan`. `settings` continues the table of the program's service."""
 
     def __init__(self, settings, nodes="abc", program=KV, partitions=6, **options):
-        replicas = "" if LEADER_LEADER in settings else "replicas = 3\n"
+        replicas = "" if LEADER_LEADER in settings or len(nodes) < 3 else "replicas = 3\n"
         table = f'[service.{"kv" if program == KV else "house"}]\npartitions = {partitions}\n{replicas}'
         super().__init__(program, f'profile = "lan"\n{table}{settings}', nodes, redis=program == KV, **options)
         self.cleanups, self.connections = contextlib.ExitStack(), {}

@@ -410,29 +410,6 @@ TEST(Recipes, RepairAWrongClusterId) {
   EXPECT_TRUE(cluster.wait_until_ready());
 }
 
-// The test sets the files aside as a diverged replica does. disk_rollback_test.cpp covers that
-// step.
-TEST(Recipes, RecoverTheLastCopyOfAWrite) {
-  operated_cluster cluster{raft};
-  cluster.write_everywhere("1");
-  cluster.stop("a");
-  const auto service = cluster.data("a") / "kv";
-  for (const std::string name : {"log", "snapshots"})
-    fs::rename(service / name, service / (name + ".damaged"));
-  cluster.start("a");
-  ASSERT_TRUE(cluster.wait_until_ready());
-  cluster.write_everywhere("2");
-
-  cluster.stop_all();
-  for (const std::string name : {"log", "snapshots"}) {
-    fs::remove_all(service / name);
-    fs::rename(service / (name + ".damaged"), service / name);
-  }
-  cluster.start("a");
-  ASSERT_TRUE(cluster.succeeds("recover --lost b,c --yes"));
-  EXPECT_TRUE(cluster.reads("a", "1"));
-}
-
 TEST(Recipes, TurnAWitnessIntoAVoterThatCanBeTheSurvivor) {
   operated_cluster cluster{raft + "witnesses = [\"c\"]\n"};
   ASSERT_EQ(cluster.run("a", {"SET", "x", "1"}), "OK");

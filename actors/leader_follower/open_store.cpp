@@ -85,6 +85,8 @@ class store_loader {
     if (snapshot.use != rules::snapshot_use::resets_log) return false;
     coverage_mark(coverage_point::snapshot_without_log);
     store.commit = store.applied;
+    // A log that has lost its end may have lost the snapshot's epoch too.
+    if (log.vote().epoch < info.id.epoch) log.store_vote({info.id.epoch, {}}, nullptr);
     log.reset_after(info.id.index, info.id.epoch);
     store.resolve_losses_from_snapshot();
     return true;

@@ -3,6 +3,7 @@
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/corruption.hpp"
+#include "runtime/storage/log/open_log.hpp"
 
 #include <algorithm>
 
@@ -153,6 +154,15 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
   found.use = rules::classify_snapshot(*info, log_.first_index(), log_.last_index(),
                                        log_.epoch_at(info->id.index));
   if (found.use == rules::snapshot_use::none) return false;
+  // A log that has lost its end is distrusted anyway, so the replica may keep a snapshot that is
+  // ahead of the log, unless the snapshot needs later entries to become consistent.
+  if (found.use == rules::snapshot_use::conflicts_with_log && info->id.index > log_.last_index()) {
+    if (newest_ && newest_->use == rules::snapshot_use::resets_log) return false;
+    const auto lost = describe_lost_end(*ports_.disk, parent_of(files_.directory) + "/log");
+    if (!lost) return lost.error();
+    if (*lost && info->consistent_index <= info->id.index)
+      found.use = rules::snapshot_use::resets_log;
+  }
   if (found.use == rules::snapshot_use::conflicts_with_log)
     return failure{errc::corrupted, path +
                                         ": the change log lacks entries that existed when this "

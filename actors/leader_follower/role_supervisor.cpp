@@ -11,6 +11,7 @@
 #include "actors/replica/partition_files.hpp"
 #include "runtime/ensure.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/last_copy.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/storage/state/memory_state.hpp"
@@ -139,6 +140,9 @@ void role_supervisor::on_store_opened(result<std::unique_ptr<replica_store>> sto
                                                  group_->name + ": " + store.error().text);
     return fail(store.error().text);
   }
+  for (const auto& each : (*store)->quarantines)
+    if (each.files.state == quarantine_state::last_copy)
+      watch_last_copies(node(), each.files.directory);
   const bool fresh = (*store)->recovery.kind == recovery_kind::fresh;
   (*store)->opened_at = now();
   (*store)->incarnation = node().ports.random->next() | 1;

@@ -8,6 +8,8 @@
 ///
 /// The actor also ends a node whose directory belongs to a former member of a recovered cluster.
 /// The actor cannot start on such a directory, so the supervisor gives up.
+///
+/// While a replica's last copy is set aside, the actor reports it in the verdict (last_copy.hpp).
 
 #include <understudy/actor.hpp>
 

@@ -648,7 +648,10 @@ class connection_dispatcher {
   /// counts the sockets that a thread has yet to adopt or to close, so a flood could otherwise
   /// take all descriptors while one thread waits for a core.
   bool is_behind() const {
-    return in_transit_ + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
+    // An adoption closes the displaced socket before it ends the transit. In the other order of
+    // the two readings, that socket could be missing from both.
+    const std::size_t in_transit = in_transit_;
+    return in_transit + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
   }
 
  private:

@@ -1,5 +1,6 @@
 # make run    installs missing packages, builds the kv sample and starts three node processes on loopback
 # make test   installs missing packages, builds and runs the tests
+# make check  like make test, but runs only the quick tests
 # make help   lists all targets
 
 BUILD ?= build
@@ -25,10 +26,11 @@ FUZZ_SECONDS ?= 600
 SWARM_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) test soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
+.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) check test soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
 
 help:
 	@echo "make run       build the kv sample and start three nodes on this machine"
+	@echo "make check     build and run the quick tests: unit tests and simulations"
 	@echo "make test      build and run the tests"
 	@echo "make soak      like make test, but with ten times the seeds in long sweeps, and with all variants of slow tests"
 	@echo "make swarm     simulate random clusters, work, faults and commands for SWARM_SECONDS=$(SWARM_SECONDS), or replay SEED=n"
@@ -105,6 +107,9 @@ check-upgrade: configured
 # Tests of real processes mostly wait, so ctest runs two more tests than there are cores. The timeouts only catch hangs.
 # They are set here, because the same test takes ten times as long in the soak.
 run_tests = ctest --test-dir $(BUILD) --output-on-failure -j $$(($(JOBS) + 2))
+
+check: build
+	@$(run_tests) --timeout 900 -L '^(unit|sim)$$'
 
 test: build
 	@$(run_tests) --timeout 900

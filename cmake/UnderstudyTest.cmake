@@ -28,7 +28,7 @@ function(understudy_uses_programs target)
   endforeach()
 endfunction()
 
-# understudy_test(name LABEL unit|sim|cluster|net [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s]
+# understudy_test(name LABEL unit|sim|cluster|net|package [FOLDER folder] [SOURCES ...] [LINK ...] [PROGRAMS ...] [COST s]
 #                 [PROCESSORS n])
 # Creates a GoogleTest program, and registers it as one ctest test. The program has every source file of FOLDER except
 # the files *_main.cpp, and SOURCES. understudy_test_run() explains COST and PROCESSORS.

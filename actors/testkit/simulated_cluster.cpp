@@ -441,15 +441,16 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
   if (running.empty()) return {};
   const auto& [first_name, first] = running.front();
   const auto index = first->view().applied_index;
-  const auto digest = first->state_digest();
-  for (const auto& [name, replica] : running) {
+  for (const auto& [name, replica] : running)
     if (const auto applied = replica->view().applied_index; applied != index)
       return name + " has applied " + std::to_string(applied.value) + " entries" + suffix + ", " +
              first_name + " " + std::to_string(index.value);
+  // Comes last, because a digest reads all records, and tests ask after every event.
+  const auto digest = first->state_digest();
+  for (const auto& [name, replica] : running)
     if (replica->state_digest() != digest)
       return name + " and " + first_name + " hold different records" + suffix +
              " after the same entries";
-  }
   return {};
 }
 

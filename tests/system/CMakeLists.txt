@@ -53,7 +53,7 @@ understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.
 understudy_test_run(operator_procedures LABEL cluster COST 300 PROCESSORS 2 SOAK
                     COMMAND ${operator}/procedures_test.py $<TARGET_FILE:orders> 1000)
 understudy_test_run(openapi_and_origins LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/openapi_test.py $<TARGET_FILE:orders>)
-understudy_test(embedded_test LABEL unit FOLDER embedded LINK understudy::app understudy::client flows_schemas)
+understudy_test(embedded_test LABEL unit FOLDER embedded COST 70 LINK understudy::app understudy::client flows_schemas)
 if(TARGET embedded)
   understudy_test_run(embedded_sample LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embedded/sample_test.py $<TARGET_FILE:embedded>)
 endif()

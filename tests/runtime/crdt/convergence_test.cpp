@@ -2,6 +2,7 @@
 // replica's state must depend only on the set of entries that the replica's version vector covers.
 // A naive reference model computes the expected state.
 #include "tests/runtime/crdt/random_replicas.hpp"
+#include "tests/support/soak.hpp"
 
 namespace understudy::crdt {
 namespace {
@@ -101,15 +102,16 @@ class plain_records : public random_replicas {
 TEST(Convergence, StateDependsOnlyOnTheSetOfAppliedEntries) {
   std::size_t snapshots = 0;
   std::size_t conflicts = 0;
-  for (std::uint64_t seed = 0; seed < 3000 && !testing::Test::HasFailure(); ++seed) {
+  for (std::uint64_t seed = 0; seed < test::soak_seeds(3000) && !testing::Test::HasFailure();
+       ++seed) {
     SCOPED_TRACE(seed);
     plain_records replicas{seed};
     replicas.run();
     snapshots += replicas.snapshots;
     conflicts += replicas.conflicts;
   }
-  EXPECT_GT(snapshots, 100u);
-  EXPECT_GT(conflicts, 1000u);
+  EXPECT_GT(snapshots, test::soak_seeds(100));
+  EXPECT_GT(conflicts, test::soak_seeds(1000));
 }
 
 }  // namespace

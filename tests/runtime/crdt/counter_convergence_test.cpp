@@ -3,6 +3,7 @@
 // naive reference model that keeps every operation forever.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/runtime/crdt/random_replicas.hpp"
+#include "tests/support/soak.hpp"
 
 #include <algorithm>
 
@@ -126,7 +127,8 @@ TEST(CounterConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
   std::size_t snapshots = 0;
   std::size_t added = 0;
   std::size_t compactions = 0;
-  for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
+  for (std::uint64_t seed = 0; seed < test::soak_seeds(2000) && !testing::Test::HasFailure();
+       ++seed) {
     SCOPED_TRACE(seed);
     amounts replicas{seed};
     replicas.run();
@@ -134,9 +136,9 @@ TEST(CounterConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
     added += replicas.added;
     compactions += replicas.compactions;
   }
-  EXPECT_GT(snapshots, 100u);
-  EXPECT_GT(added, 1000u);
-  EXPECT_GT(compactions, 1000u);
+  EXPECT_GT(snapshots, test::soak_seeds(100));
+  EXPECT_GT(added, test::soak_seeds(1000));
+  EXPECT_GT(compactions, test::soak_seeds(1000));
 }
 
 TEST(CounterConvergence, OverwrittenValueIsStoredAsAPlainRecord) {

@@ -2,6 +2,7 @@
 // the commands and the expiry sweep of the kv service.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/runtime/crdt/random_replicas.hpp"
+#include "tests/support/soak.hpp"
 
 #include <array>
 #include <deque>
@@ -308,13 +309,14 @@ class rate_limiters : public random_replicas {
 
 TEST(ExpiryConvergence, CounterNeverLosesItsExpiry) {
   std::size_t sweeps = 0;
-  for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
+  for (std::uint64_t seed = 0; seed < test::soak_seeds(2000) && !testing::Test::HasFailure();
+       ++seed) {
     SCOPED_TRACE(seed);
     rate_limiters replicas{seed};
     replicas.run();
     sweeps += replicas.sweeps;
   }
-  EXPECT_GT(sweeps, 500u);
+  EXPECT_GT(sweeps, test::soak_seeds(500));
 }
 
 }  // namespace

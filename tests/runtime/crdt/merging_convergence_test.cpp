@@ -3,6 +3,7 @@
 // forever and checks which other operations observed each operation.
 #include "runtime/crdt/request_view.hpp"
 #include "tests/runtime/crdt/random_replicas.hpp"
+#include "tests/support/soak.hpp"
 
 #include <algorithm>
 
@@ -237,13 +238,14 @@ class articles : public random_replicas {
 
 TEST(MergingConvergence, StateDependsOnlyOnTheSetOfAppliedOperations) {
   std::size_t snapshots = 0;
-  for (std::uint64_t seed = 0; seed < 2000 && !testing::Test::HasFailure(); ++seed) {
+  for (std::uint64_t seed = 0; seed < test::soak_seeds(2000) && !testing::Test::HasFailure();
+       ++seed) {
     SCOPED_TRACE(seed);
     articles replicas{seed};
     replicas.run();
     snapshots += replicas.snapshots;
   }
-  EXPECT_GT(snapshots, 100u);
+  EXPECT_GT(snapshots, test::soak_seeds(100));
 }
 
 }  // namespace

@@ -37,5 +37,5 @@ set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)
 add_test(NAME docs_examples_test
          COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/examples_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/package/installed
                  ${CMAKE_BINARY_DIR}/schemas ${CMAKE_CXX_COMPILER})
-set_tests_properties(docs_examples_test PROPERTIES LABELS unit TIMEOUT 300)
+set_tests_properties(docs_examples_test PROPERTIES LABELS package TIMEOUT 300)
 set_tests_properties(docs_first-service_test docs_examples_test PROPERTIES FIXTURES_REQUIRED starter)

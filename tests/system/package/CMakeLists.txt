@@ -1,6 +1,6 @@
 # Builds apps/starter with find_package(understudy) against an installation.
 if(TARGET us_app AND TARGET counter)
-  understudy_test_run(package_test LABEL unit COST 90 PROCESSORS 2
+  understudy_test_run(package_test LABEL package COST 90 PROCESSORS 2
                       COMMAND ${CMAKE_COMMAND} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
                               -DBUILD_TYPE=${CMAKE_BUILD_TYPE}
                               -DCOMPILER=${CMAKE_CXX_COMPILER} "-DSANITIZE=${UNDERSTUDY_SANITIZE}"
@@ -10,9 +10,11 @@ endif()
 
 # Builds a project in each of the ways to add the library.
 if(NOT UNDERSTUDY_SANITIZE)
-  set(node_options SOAK)  # Compiles a whole node a second time.
+  foreach(way FetchContent add_subdirectory node)  # These ways compile the libraries a second time.
+    set(${way}_options SOAK)
+  endforeach()
   foreach(way find_package FetchContent add_subdirectory node)
-    understudy_test_run(package_${way}_test LABEL unit COST 60 ${${way}_options}
+    understudy_test_run(package_${way}_test LABEL package COST 60 ${${way}_options}
                         COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DBUILD=${CMAKE_BINARY_DIR} -DSOURCE=${PROJECT_SOURCE_DIR}
                                 -DCOMPILER=${CMAKE_CXX_COMPILER} "-DPREFIX_PATH=${CMAKE_PREFIX_PATH}"
                                 -P ${CMAKE_CURRENT_SOURCE_DIR}/ways_test.cmake)

@@ -51,12 +51,16 @@ std::string_view ungrouped_name(const field_layout& field) {
   return std::string_view{field.name}.substr(field.name.rfind('.') + 1);
 }
 
-/// Returns the ordinal that `field` of the layout `after` has in `before`, or nullopt. Also finds a
-/// field whose groups have changed, unless the same name is still at the old ordinal.
+/// Returns the ordinal that the field `current` of the layout `after` has in `before`, or nullopt.
+/// Also finds a field whose groups have changed, unless its name has stayed at one of the ordinals.
 std::optional<std::uint16_t> former_ordinal(const type_layout& before, const type_layout& after,
-                                            const field_layout& field) {
+                                            std::uint16_t current) {
+  const auto& field = after.fields.at(current);
   for (const auto& [ordinal, old] : before.fields)
     if (old.name == field.name) return ordinal;
+  if (const auto old = before.fields.find(current);
+      old != before.fields.end() && ungrouped_name(old->second) == ungrouped_name(field))
+    return current;
   for (const auto& [ordinal, old] : before.fields) {
     const auto now = after.fields.find(ordinal);
     if (ungrouped_name(old) == ungrouped_name(field) &&
@@ -93,10 +97,7 @@ bool undoes_replacement(const type_layout& before, const type_layout& after, std
 /// members of one type, only the names reveal that.
 std::string number_change(const type_layout& before, const type_layout& after,
                           std::uint16_t ordinal) {
-  const auto& field = after.fields.at(ordinal);
-  const auto old = before.fields.find(ordinal);
-  if (old != before.fields.end() && old->second.name == field.name) return {};
-  const auto former = former_ordinal(before, after, field);
+  const auto former = former_ordinal(before, after, ordinal);
   if (!former || *former == ordinal || is_replacement(before, after, *former, ordinal) ||
       undoes_replacement(before, after, *former, ordinal))
     return {};

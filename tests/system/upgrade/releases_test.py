@@ -23,7 +23,7 @@ SHIPPED = "(status = shipped, debt = 700, credit = 5)"
 
 class Shop(Cluster):
     def __init__(self, settings="", nodes="a"):
-        super().__init__(PROGRAM, f'profile = "lan"\n[service.shop]\n{settings}', nodes)
+        super().__init__(PROGRAM, f'profile = "local"\n[service.shop]\n{settings}', nodes)
 
     def run_release(self, release="first", nodes=None):
         self.kill_all()
@@ -31,10 +31,10 @@ class Shop(Cluster):
         self.wait_until_ready()
         return self
 
-    def refusal_of(self, release):
+    def refusal_of(self, release, code=2):
         self.kill_all()
         self.start("a", env=os.environ | {"RELEASE": release})
-        assert self.processes["a"].wait(PATIENCE_S) == 2, f"{release} was not refused"
+        assert self.processes["a"].wait(PATIENCE_S) == code, f"{release} was not refused"
         return self.output("a").splitlines()[-1]
 
     def call(self, path, body=None, node="a"):
@@ -94,7 +94,7 @@ class Annotations(unittest.TestCase):
                 self.assertEqual(target.votes(), {"tea": 301})
 
     def test_a_nested_annotation_is_refused(self):
-        self.assertIn("Person: $Merge.fields would have no effect at Box.content", self.enterContext(Shop()).refusal_of("nested"))
+        self.assertIn("Person: $Merge.fields would have no effect at Box.content", self.enterContext(Shop()).refusal_of("nested", code=1))
 
 
 class Releases(unittest.TestCase):

@@ -41,7 +41,8 @@ class LostLog(unittest.TestCase):
             damage(segments_of(cluster, "b")[-1])
             cluster.start("bc")
             cluster.wait_for_event("b", LOST_END)
-            self.assertIsNone(cluster.missing_keys("c"), "b and c must not form a quorum")
+            missing, = cluster.wait_until("the port of c", lambda: [cluster.missing_keys("c")])
+            self.assertIsNone(missing, "b and c must not form a quorum")
             cluster.start("a")
             cluster.check_all_keys("abc")
 
@@ -59,11 +60,11 @@ class LostLog(unittest.TestCase):
         with quorum_cluster(settings) as cluster:
             cluster.start("abc")
             cluster.wait_until_settled()
-            cluster.add_keys(200)
+            cluster.add_keys(220)
             for node in "abc":
-                # A multi-writer replica writes its snapshot into its log, which thus grows beyond the entries.
+                # A multi-writer replica writes its snapshot into its log, which thus reaches its sixth segment.
                 cluster.wait_until("a snapshot", lambda: list((cluster.directory / node / "kv").glob("snapshots/*.snapshot"))
-                                   or sum(map(used_bytes, segments_of(cluster, node))) > 340_000)
+                                   or int(segments_of(cluster, node)[-1].name[:16], 16) >= 6)
             cluster.stop("abc")
             for node in "abc":
                 overwrite(segments_of(cluster, node)[0], 5000, lambda rest: bytes([rest[0] ^ 4]))

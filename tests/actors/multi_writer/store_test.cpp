@@ -162,7 +162,7 @@ TEST(Store, FailsAfterTwoCorruptedReadsOfAnEntry) {
   EXPECT_NE(a.failures[0].find(oldest), std::string::npos) << a.failures[0];
 }
 
-// The hole may stem from the power failure, or from damage to writes that were synced long before.
+// Beyond the watermark, the hole may stem from the power failure, or from damage to synced writes.
 TEST(Store, DistrustsALogWithAHoleAfterAPowerFailure) {
   node a{"a", 100ms};
   a.put_many(6);
@@ -173,6 +173,10 @@ TEST(Store, DistrustsALogWithAHoleAfterAPowerFailure) {
   a.image.lose_unsynced();
   for (const auto& file : a.image.list("n/leaders/log"))
     if (file != "UNSYNCED" && a.image.corrupt_byte("n/leaders/log/" + file, 600)) break;
+  EXPECT_THROW(a.open(), std::runtime_error) << "before the watermark, a hole is damage";
+  ASSERT_TRUE(a.image.remove("n/leaders/log/WATERMARK"));
+  a.image.sync_directory("n/leaders/log");
+  a.image.lose_unsynced();
   a.open();
   EXPECT_TRUE(a.data->log().is_copied());
 }

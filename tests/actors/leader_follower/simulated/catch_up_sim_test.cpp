@@ -152,8 +152,13 @@ TEST_F(CatchUp, EmptyAndStaleReplicasElectNoLeader) {
   cluster_.finish();
 }
 
+class CatchUpWithoutSnapshots : public CatchUp {
+ protected:
+  CatchUpWithoutSnapshots() : CatchUp(group_limits{}) {}
+};
+
 // A byte of the log is corrupted while the node is down.
-TEST_F(CatchUp, CorruptedLogIsQuarantinedAndRebuilt) {
+TEST_F(CatchUpWithoutSnapshots, CorruptedLogIsQuarantinedAndRebuilt) {
   const auto corrupted = a_follower();
   auto& node = cluster_.sim().node(corrupted);
   cluster_.sim().run_for(3s);

@@ -346,9 +346,9 @@ TEST_F(NameServers, ReportAnEditedBackendThatIsNotInEffect) {
   start_both();
   write_config(2, 2, "", fast_tcp);
   restart("a");
-  EXPECT_TRUE(
-      nodes["a"]->line_with("differs in backend; if the file is newer, run `settings apply"))
-      << nodes["a"]->output();
+  const std::string report = "differs in backend; if the file is newer, run `settings apply";
+  if (nodes["a"]->output().find(report) == std::string::npos) nodes["a"]->line_with(report);
+  EXPECT_THAT(nodes["a"]->output(), HasSubstr(report));
 }
 
 }  // namespace

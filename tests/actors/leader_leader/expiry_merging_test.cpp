@@ -14,8 +14,8 @@ using namespace std::chrono_literals;
 
 class ExpiryMerging : public testing::Test {
  protected:
-  explicit ExpiryMerging(std::size_t nodes = 2)
-      : cluster_{leaders(nodes, test_seed()), kv::make_service} {}
+  explicit ExpiryMerging(cluster_options options = leaders(2, test_seed()))
+      : cluster_{std::move(options), kv::make_service} {}
 
   using words = std::vector<std::string>;
   struct watched_key {
@@ -176,7 +176,10 @@ TEST_F(ExpiryMerging, SweepSparesOnlyTheKeysThatAnUnreachableNodeMayHaveRenewed)
 /// Node a, which runs the sweep, has a value and a counter that expire in 20 s.
 class RenewalAtAPeer : public ExpiryMerging {
  protected:
-  RenewalAtAPeer() : ExpiryMerging(3) {}
+  RenewalAtAPeer()
+      : ExpiryMerging({.seed = test_seed(),
+                       .timing = *timing::profile("lan"),
+                       .replication = replication_pattern::leader_leader}) {}
 
   void create_keys() {
     ASSERT_EQ(run("a", {"SET", "value", "in", "EX", "20"}), "OK");

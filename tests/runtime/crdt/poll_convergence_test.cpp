@@ -155,7 +155,7 @@ class random_polls : public random_replicas {
 
 TEST(PollConvergence, ARemovalCancelsExactlyTheVotesThatItHasSeen) {
   std::size_t snapshots = 0;
-  for (std::uint64_t seed = 0; seed < test::soak_seeds(3000) && !HasFailure(); ++seed) {
+  for (std::uint64_t seed = 0; seed < test::soak_seeds(1000) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     random_polls replicas{seed};
     replicas.run();

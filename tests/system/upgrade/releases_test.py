@@ -132,6 +132,14 @@ class Releases(unittest.TestCase):
         self.assertIn("count @3 has changed its type from Text to Int32 (stored by version noted)", target.refusal_of("counted"))
         self.assertEqual(target.run_release("noted").parcel(), SHIPPED)
 
+    def test_a_restore_during_an_upgrade_checks_every_node(self):
+        backup = self.shipped_by("noted").backup()
+        target = self.enterContext(Shop(nodes="ab"))
+        for node, release in ("a", "first"), ("b", "counted"):
+            target.start(node, env=os.environ | {"RELEASE": release})
+        target.wait_until_ready()
+        self.assertRegex(target.command("restore", "--from", backup, code=1), "node b: .*count @3 has changed its type.*nothing was changed")
+
 
 if __name__ == "__main__":
     unittest.main()

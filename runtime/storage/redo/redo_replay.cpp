@@ -36,6 +36,26 @@ std::string replay_target_of(disk& storage, const redo_write& write) {
   return path_in(directory, write.segment);
 }
 
+status write_and_sync(file& target, const std::vector<const redo_write*>& writes) {
+  for (const auto* write : writes)
+    if (auto written = target.write_at(write->offset, write->data); !written) return written;
+  return target.sync();
+}
+
+/// Keeps the writes to a missing segment in a file for inspection, if the log's watermark shows
+/// that the segment was lost and not compacted. A full disk must not prevent the replay.
+status keep_orphaned_writes(disk& storage, const std::vector<const redo_write*>& writes) {
+  const std::string directory{writes.front()->directory};
+  const auto& name = writes.front()->segment;
+  auto mark = read_watermark(storage, watermark_path(directory));
+  if (!mark) return mark.error();
+  if (mark->segment.text() != name.text()) return done{};
+  auto opened = storage.open(path_in(directory, name) + ".damaged", open_mode::create);
+  auto kept = opened ? write_and_sync(**opened, writes) : status{opened.error()};
+  if (kept) kept = storage.sync_directory(directory);
+  return !kept && kept.error().code == errc::disk_full ? status{done{}} : kept;
+}
+
 /// Repeats `writes`, and syncs the segments that the writes have changed.
 status repeat_writes(disk& storage, const std::vector<redo_write>& writes) {
   if (mutant(bug::redo_not_replayed)) return done{};
@@ -43,11 +63,10 @@ status repeat_writes(disk& storage, const std::vector<redo_write>& writes) {
   for (const auto& write : writes) by_segment[replay_target_of(storage, write)].push_back(&write);
   for (const auto& [path, of_segment] : by_segment) {
     auto opened = storage.open(path, open_mode::read_write);
-    if (!opened && opened.error().code == errc::not_found) continue;
-    if (!opened) return opened.error();
-    for (const auto* write : of_segment)
-      if (auto written = (*opened)->write_at(write->offset, write->data); !written) return written;
-    if (auto synced = (*opened)->sync(); !synced) return synced;
+    if (!opened && opened.error().code != errc::not_found) return opened.error();
+    auto repeated =
+        opened ? write_and_sync(**opened, of_segment) : keep_orphaned_writes(storage, of_segment);
+    if (!repeated) return repeated;
   }
   return done{};
 }

@@ -5,7 +5,7 @@
 /// A log only appends to a segment, so a logged write is never outdated, and the order of the
 /// writes does not matter. An interrupted replay can be repeated.
 ///
-/// Replay creates no file, and writes only into the segment that has the logged name. The name
+/// Replay creates no segment, and writes only into the segment that has the logged name. The name
 /// includes the salt that seeds the segment's checksums. Writes to a log that was since compacted,
 /// deleted or replaced are therefore dropped.
 ///

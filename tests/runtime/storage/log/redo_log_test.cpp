@@ -385,6 +385,20 @@ TEST_F(RedoLog, ReplayRestoresTheZeroedEndOfASegment) {
   EXPECT_FALSE(*is_log_copied(*disk, logs[0].directory));
 }
 
+TEST_F(RedoLog, ReplayKeepsTheWritesOfALostSegment) {
+  start();
+  write_to_all(5);
+  kill();
+  const auto lost = first_segment(logs[0]);
+  ASSERT_TRUE(image.remove(lost));
+  logs[0].durable = 0;
+  ASSERT_TRUE(open_all());
+  EXPECT_TRUE(*describe_lost_end(*disk, logs[0].directory));
+  auto kept = read_whole_file(*disk, lost + ".damaged", SIZE_MAX);
+  ASSERT_TRUE(kept);
+  EXPECT_NE(kept->find("16....."), std::string::npos) << "the last entry of this log";
+}
+
 TEST_F(RedoLog, ACheckpointAdvancesTheWatermarks) {
   start();
   write_to_all(5);

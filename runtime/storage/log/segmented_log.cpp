@@ -49,14 +49,29 @@ constexpr std::uint64_t group_bytes_max = 4u << 20;  // bounds the latency of on
 constexpr std::uint64_t inline_write_bytes_max = 256u << 10;
 // The first segment is small, so that a new log is ready quickly.
 constexpr std::uint64_t first_segment_bytes = 1u << 20;
-// As often as the node checks that its data directory is in place.
-constexpr auto segment_check_delay = std::chrono::seconds{1};
 constexpr auto disk_full_retry_interval = std::chrono::milliseconds{500};
 
-/// Returns the size of the last record of a group, which may be only the segment's header.
-std::uint64_t last_record_bytes(const write_job& group) {
-  const auto& last = group.records.back();
-  return last.kind == record_kind::segment ? segment_header_bytes : last.disk_bytes();
+/// Removes the entries that the log has truncated while they were being read.
+result<std::vector<log_entry>> drop_truncated(result<std::vector<log_entry>>&& read,
+                                              const entry_epochs& epochs) {
+  if (!read) return read.error();
+  auto gone = std::find_if(read->begin(), read->end(), [&](const log_entry& entry) {
+    return epochs.at(entry.index) != entry.epoch;
+  });
+  read->erase(gone, read->end());
+  if (read->empty())
+    return failure{errc::not_found, "the entries were removed while they were read"};
+  return std::move(*read);
+}
+
+/// Returns the last index up to `last_grouped` that no pending truncation removes.
+log_index last_index_surviving(const std::deque<pending_record>& pending, log_index last_grouped) {
+  // Pending truncations have increasing indexes, because a new truncation drops the pending records
+  // with larger indexes. The first truncation is therefore the lowest.
+  auto first = std::find_if(pending.begin(), pending.end(), [](const pending_record& record) {
+    return record.kind == record_kind::truncate || record.kind == record_kind::reset;
+  });
+  return first == pending.end() ? last_grouped : std::min(last_grouped, log_index{first->index});
 }
 
 std::uint64_t make_salt(const clock& time, std::uint64_t number) {
@@ -114,7 +129,7 @@ status segmented_log::start(recovered_log recovered) {
   sealed_bytes_ -= newest.size;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
-  last_record_offset_ = newest.content.last_group_offset;
+  watch_.start_at(newest.content.last_group_offset);
   if (is_trusted) write_job_->marks->advance({newest.name, current_end_, newest.size});
   // A segment's header identifies the file that the header was written to. If this file is a copy,
   // continue in a new segment, so that a later restart can detect the next copy. A new segment also
@@ -132,8 +147,10 @@ void segmented_log::attach(caf::actor owner, callbacks handlers) {
   attachment_->log.store(this, std::memory_order_release);
   write_done_task_ = bind_to_owner([](segmented_log& log) { log.on_write_done(); });
   pending_votes_.clear();  // these callbacks belong to the previous owner
-  retry_scheduled_ = sync_timer_armed_ = check_timer_armed_ = false;
-  if (!unchecked_.empty()) schedule_check();
+  retry_scheduled_ = sync_timer_armed_ = false;
+  watch_.attach(attachment_->owner, [this](const segment_name& name, const failure& damage) {
+    if (has_segment(name)) fail(damage);
+  });
   if (has_unsynced_data_) schedule_sync();
   // The executor sends the completions of running jobs to the previous owner. Lanes are FIFO, so an
   // empty job on the same lane reports each completion to the new owner.
@@ -292,24 +309,13 @@ void segmented_log::read(log_index first, std::size_t bytes_max,
                    if (!job->outcome && job->outcome.error().code == errc::not_found &&
                        log.has_segment(job->segment))
                      job->outcome = failure{errc::corrupted, job->outcome.error().text};
-                   callback(log.drop_truncated(std::move(job->outcome)));
+                   callback(drop_truncated(std::move(job->outcome), log.epochs_));
                  }));
 }
 
 /// Returns false for a segment that compaction has discarded, and whose file may thus be missing.
 bool segmented_log::has_segment(const segment_name& name) const {
   return !segments_.empty() && name.number >= segments_.front().name.number;
-}
-
-segmented_log::read_result segmented_log::drop_truncated(read_result read) const {
-  if (!read) return read;
-  auto gone = std::find_if(read->begin(), read->end(), [this](const log_entry& entry) {
-    return epochs_.at(entry.index) != entry.epoch;
-  });
-  read->erase(gone, read->end());
-  if (read->empty())
-    return failure{errc::not_found, "the entries were removed while they were read"};
-  return read;
 }
 
 status segmented_log::replay(log_index first, log_index last,
@@ -395,8 +401,8 @@ void segmented_log::form_group() {
   take_pending_records();
   write_job_->bytes = current_end_ - write_job_->offset;
   write_job_->sync = must_sync();
-  writing_up_to_ = std::max(std::min(locations_.last(), last_index_surviving_truncation()),
-                            epochs_.first().previous());
+  writing_up_to_ =
+      std::max(last_index_surviving(pending_, locations_.last()), epochs_.first().previous());
   writing_ = true;
 }
 
@@ -465,16 +471,6 @@ void segmented_log::on_sync_done() {
   if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
 }
 
-/// Returns the last grouped index that no pending truncation removes.
-log_index segmented_log::last_index_surviving_truncation() const {
-  // Pending truncations have increasing indexes, because a new truncation drops the pending records
-  // with larger indexes. The first truncation is therefore the lowest.
-  auto first = std::find_if(pending_.begin(), pending_.end(), [](const pending_record& record) {
-    return record.kind == record_kind::truncate || record.kind == record_kind::reset;
-  });
-  return first == pending_.end() ? locations_.last() : log_index{first->index};
-}
-
 void segmented_log::index_record(const pending_record& record, std::uint64_t offset) {
   grouped_commit_ = std::max(grouped_commit_, record.commit);
   switch (record.kind) {
@@ -499,16 +495,12 @@ void segmented_log::index_record(const pending_record& record, std::uint64_t off
 void segmented_log::on_write_done() {
   if (!writing_) return;
   writing_ = false;
-  if (unchecked_.empty() || write_job_->header)
-    unchecked_.push_back(
-        {write_job_->segment, write_job_->capacity, write_job_->header ? 0 : last_record_offset_});
-  last_record_offset_ = current_end_ - last_record_bytes(*write_job_);
+  if (write_job_->outcome) watch_.on_written(*write_job_);
   write_job_->records.clear();
   write_job_->header.reset();
   write_job_->previous_segment.reset();
   if (failure_) return;
   if (!write_job_->outcome) return fail(write_job_->outcome.error());
-  schedule_check();
   durable_ = writing_up_to_;
   has_unsynced_data_ = !write_job_->sync;
   if (has_unsynced_data_) {
@@ -529,30 +521,6 @@ void segmented_log::on_write_done() {
     auto callback = std::move(pending_votes_.front().callback);
     pending_votes_.pop_front();
     callback();
-  }
-}
-
-// -- checking the written segments
-
-void segmented_log::schedule_check() {
-  if (std::exchange(check_timer_armed_, true)) return;
-  clock_->after(segment_check_delay, attachment_->owner,
-                bind_to_owner([](segmented_log& log) { log.check_segments(); }));
-}
-
-/// Ignores disk errors, which the next write reports if they last.
-void segmented_log::check_segments() {
-  check_timer_armed_ = false;
-  for (const auto& each : std::exchange(unchecked_, {})) {
-    if (failure_ || !has_segment(each.name)) continue;
-    const auto job = std::make_shared<check_job>(check_job{files_, write_job_->marks, each});
-    executor_->run(
-        lane::bulk, [job] { job->run(); }, attachment_->owner,
-        bind_to_owner([job](segmented_log& log) {
-          if (!job->outcome && job->outcome.error().code == errc::corrupted &&
-              log.has_segment(job->segment.name))
-            log.fail(job->outcome.error());
-        }));
   }
 }
 

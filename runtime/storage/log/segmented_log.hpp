@@ -23,9 +23,8 @@
 /// Without a sync interval, a group may be synced as a copy in the node's redo log
 /// (redo_log.hpp) instead of in the segment. A full segment is always synced itself.
 ///
-/// After each sync, the log advances its watermark (watermark.hpp). Within a second of a write, it
-/// checks that the segment has not been deleted, cut or zeroed, and fails otherwise. An idle log
-/// checks nothing.
+/// After each sync, the log advances its watermark (watermark.hpp). The log fails if a segment to
+/// which it appends is deleted, cut or zeroed (segment_watch.hpp).
 ///
 /// Invariants: synced_ <= durable_ <= last_index(). A record counts as synced only after a sync
 /// that began after the record's write returned. After any failed write or sync, the log writes
@@ -36,6 +35,7 @@
 #include "runtime/storage/log/entry_index.hpp"
 #include "runtime/storage/log/log_jobs.hpp"
 #include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/log/segment_watch.hpp"
 
 #include <atomic>
 #include <deque>
@@ -122,11 +122,8 @@ class segmented_log final : public change_log {
   void schedule_sync();
   void sync_if_due();
   void on_sync_done();
-  log_index last_index_surviving_truncation() const;
   void index_record(const pending_record& record, std::uint64_t offset);
   void on_write_done();
-  void schedule_check();
-  void check_segments();
   bool has_segment(const segment_name& name) const;
   void preallocate_segment();
   std::uint64_t next_segment_bytes() const;
@@ -136,7 +133,6 @@ class segmented_log final : public change_log {
   void notify_failure();
   void remove_obsolete_segments();
   void on_remove_done();
-  read_result drop_truncated(read_result read) const;
 
   std::shared_ptr<log_files> files_;
   std::shared_ptr<executor> executor_;
@@ -195,10 +191,7 @@ class segmented_log final : public change_log {
   bool writing_ = false;
   /// The last log index that the running write covers. Becomes durable_ when the write completes.
   log_index writing_up_to_;
-  /// The segments that were written since the last check.
-  std::vector<check_job::appended_segment> unchecked_;
-  std::uint64_t last_record_offset_ = 0;  ///< Of the last record that was written, or 0.
-  bool check_timer_armed_ = false;
+  segment_watch watch_{executor_, clock_};
   std::shared_ptr<write_job> write_job_;
   std::shared_ptr<sync_job> sync_job_;
   std::shared_ptr<preallocate_job> preallocate_job_;

@@ -135,9 +135,11 @@ void sync_job::run() noexcept {
 
 void check_job::run() noexcept {
   try {
-    outcome = files->allocation_gate.enter([this] {
-      marks->restore_if_missing();
-      return check();
+    outcome = files->allocation_gate.enter([this]() -> status {
+      auto checked = check();
+      if (checked) marks->restore_if_missing();
+      // The node must claim a deleted data directory again before a replica creates files in it.
+      return checked || files->storage->is_in_place() ? checked : done{};
     });
   } catch (const std::bad_alloc&) {
     outcome = out_of_memory(files->directory);

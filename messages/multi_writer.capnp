@@ -9,7 +9,9 @@ $Cxx.namespace("understudy::message");
 struct SyncStatus {
   # Reports a replica's version vector to a peer. Sent with every heartbeat while there are changes,
   # and immediately if clients of the receiver are waiting for the report.
-  incarnation @0 :UInt64;            # Changes each time the sending replica is opened.
+  incarnation @0 :UInt64;
+  # Changes each time the sending replica is opened. 0 in the answer of a replica that is still
+  # loading its log, which sets no other field.
   heartbeat @1 :UInt64;           # Heartbeat number, which increases within an incarnation.
   ackedHeartbeat @2 :UInt64;
   # The latest heartbeat that the sender has received from the receiver. 0 if the sender does not

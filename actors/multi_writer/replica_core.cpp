@@ -65,9 +65,13 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
       move(core.self_, core.group_, *data, replication.peers(), lost_writes),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
 
-/// Messages that arrive before the store is open are dropped. The peers repeat them.
+/// Messages that arrive before the store is open are dropped. The peers repeat them. An empty
+/// status tells them meanwhile that this replica is loading, and not cut off (work_gate.hpp).
 std::vector<typed_handler> replica_core::peer_handlers() {
   return {on<message::SyncStatus>([this](auto status, const sender& from) {
+            if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
+              (void)self_.send_frame<message::SyncStatus>(
+                  {from.node, self_.key()}, {}, [](auto) {}, 20);
             if (!open_) return rebuild_if_possible(status, from);
             open_->replication.handle_status(status, from);
             notify();

@@ -179,6 +179,10 @@ bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> pee
   auto created_ms = never;
   for (const auto& each : versions_) created_ms = std::min(created_ms, each.timestamp.ms());
   for (const auto& each : renewals_) created_ms = std::min(created_ms, each.alive_at_ms);
+  // An increment has no timestamp, but all peers have a stable one.
+  for (const auto& each : cells_.items())
+    for (const auto& contributed : each.contributions)
+      if (records_.info_of(contributed.tag).is_stable) created_ms = 0;
   return std::ranges::any_of(peers, [&](const peer_horizon& peer) {
     return peer.synchronized_ms < deadline_ms_ && created_ms <= peer.shared_until_ms;
   });

@@ -203,6 +203,7 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   check_for_newer_view(status, from.node);
   const auto index = peers_.index_of(from.node);
   if (!index) return;
+  if (status.getIncarnation() == 0) return gate_.on_peer_occupied(from.node);
   auto& source = channels_[*index];
   const auto& remote = source.remote;
   const bool restarted = remote.incarnation != status.getIncarnation();

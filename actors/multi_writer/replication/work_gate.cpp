@@ -20,9 +20,24 @@ bool work_gate::check() {
   std::erase_if(contacts_, [this](const auto& each) { return !peers_.index_of(each.first); });
   detect_pause();
   bool is_open = true;
-  for (const auto& each : peers_.all())
-    if (each.role != replica_role::joining) is_open &= update(contacts_[each.id], each);
+  for (const auto& each : peers_.all()) {
+    if (each.role == replica_role::joining) continue;
+    if (const auto busy_at = node_.ports.busy_heartbeat->last_busy_at(each.id);
+        busy_at != time_point{} && now() - busy_at <= contact_timeout(node_.timing))
+      on_peer_occupied(each.id);
+    is_open &= update(contacts_[each.id], each);
+  }
   return is_open;
+}
+
+/// Suppose that all nodes restart. Node a has been off for long, and loads its short log at once.
+/// Nodes b and c need a minute for theirs, but they are not cut off.
+void work_gate::on_peer_occupied(node_id peer) {
+  const auto found = contacts_.find(peer);
+  if (found == contacts_.end()) return;
+  auto& known = found->second;
+  if (now() < known.awaited_until && now() - known.lost_at < loading_peer_wait_max)
+    known.awaited_until = now() + silent_peer_wait_max;
 }
 
 /// The monotonic clock of a frozen virtual machine may stand still, so a leap of the cluster time
@@ -49,6 +64,7 @@ void work_gate::lose(peer_contact& known, duration wait) const {
   if (known.state == contact::catching_up || known.state == contact::lagging)
     wait = silent_peer_wait_max;
   known.state = contact::lost;
+  known.lost_at = now();
   known.fresh_heartbeat = history_.number() + 1;
   known.awaited_until = std::max(known.awaited_until, now() + wait);
 }

@@ -11,7 +11,8 @@
 ///
 /// A replica loses touch with a peer in three ways:
 /// - The replica starts, or its process was paused. Silence then proves nothing, because the links
-///   may not be up yet. The gate waits for silent peers for at most `silent_peer_wait_max`.
+///   may not be up yet. The gate waits for silent peers for at most `silent_peer_wait_max`, and
+///   longer for a peer that is still loading its log or is busy with a handler.
 /// - A link fails. Each side of a network partition keeps working. The gate closes when the peer
 ///   returns with entries that this replica lacks.
 /// - Heartbeats arrive, but entries do not: the disk is full or hangs, or a snapshot is needed.
@@ -27,6 +28,8 @@ class work_gate {
   /// After a boot, a switch port or a bond may block for some seconds, and the dial backoff
   /// follows.
   static constexpr duration silent_peer_wait_max = std::chrono::seconds{10};
+  /// A peer that is still loading after this time probably has a hanging disk.
+  static constexpr duration loading_peer_wait_max = std::chrono::minutes{10};
 
   /// All arguments must outlive the gate.
   work_gate(const node_context& node, const store& local_store, const peer_table& peers,
@@ -35,6 +38,8 @@ class work_gate {
   /// Returns true if the replica may start work now. Call on each heartbeat, and before each piece
   /// of work, because after a pause the work may run before the overdue heartbeat.
   bool check();
+  /// Records that `peer` runs, but cannot report its entries yet. Prolongs a wait for that peer.
+  void on_peer_occupied(node_id peer);
   /// Records the time until the next heartbeat, so that the gate takes that time for no pause.
   void expect_next_check(duration interval) { check_interval_ = interval; }
 
@@ -50,6 +55,7 @@ class work_gate {
     std::uint64_t incarnation = 0;
     std::uint64_t fresh_heartbeat = 1;  ///< `lost`: the first heartbeat after the loss.
     time_point awaited_until{};         ///< `lost`: the gate stays closed until this time.
+    time_point lost_at{};
     crdt::version_vector target = {};
     time_point sampled_at{};
   };

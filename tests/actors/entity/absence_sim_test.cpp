@@ -68,6 +68,20 @@ TEST_P(Absence, ReplicaWhoseLinksComeUpLateFiresNoCancelledTimer) {
   expect_no_ring();
 }
 
+TEST_P(Absence, ReplicaWaitsForPeersThatLoadTheirLogsSlowly) {
+  cluster_.node("a").crash();
+  cancel_and_wait();
+  for (const auto* node : {"b", "c"}) {
+    cluster_.node(node).crash();
+    cluster_.node(node).start();
+    cluster_.node(node).disk().hang();
+  }
+  cluster_.node("a").start();
+  cluster_.advance(25s);
+  for (const auto* node : {"b", "c"}) cluster_.node(node).disk().unhang();
+  expect_no_ring();
+}
+
 TEST_P(Absence, PausedReplicaFiresNoCancelledTimer) {
   cluster_.node("a").pause();
   cancel_and_wait();

@@ -221,6 +221,17 @@ TEST_F(RenewalAtAPeer, SurvivesALongNetworkPartition) {
   expect_renewed();
 }
 
+TEST_F(RenewalAtAPeer, SurvivesIfBothSidesGiveACounterItsFirstExpiryTime) {
+  ASSERT_EQ(run("a", {"INCR", "counter"}), "1");
+  cluster_.advance(3s);
+  cluster_.network().isolate({"b"});
+  cluster_.advance(5s);
+  ASSERT_EQ(run("a", {"EXPIRE", "counter", "60"}), "1");
+  ASSERT_EQ(run("b", {"EXPIRE", "counter", "86400"}), "1");
+  let_two_hours_pass();
+  expect_after_heal({"GET", "counter"}, "1");
+}
+
 TEST_F(RenewalAtAPeer, SurvivesIfThePeerHasReceivedTheKeyThroughAThirdNode) {
   cluster_.network().split({"a"}, {"b"});
   cluster_.advance(5s);

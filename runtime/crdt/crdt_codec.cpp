@@ -251,9 +251,15 @@ class delta_builder {
     for (; old != before_.end(); ++old) remove(*old);
   }
 
+  /// Finds an entry's counters by their ids, because a newer version may have added counters.
   void remove(const leaf& old) {
     clear_cell(old.id);
-    for (const auto& each : old.rule->counters) clear_cell(entry_counter_id(old.id, each));
+    const auto counters = std::string{entry_counter_prefix} + old.id;
+    const auto& cells = current_.items();
+    for (const auto& prefix : {counters, fallback_id(counters)})
+      for (auto each = std::ranges::lower_bound(cells, prefix, {}, &cell::id);
+           each != cells.end() && each->id.starts_with(prefix); ++each)
+        if (each->id.size() == prefix.size() + sizeof(std::uint16_t)) overwrite_cell(each->id);
   }
 
   void update_counter(const leaf& old, const leaf& now) {
@@ -285,8 +291,6 @@ class delta_builder {
     for (std::size_t i = 0; i < now.counters.size(); ++i) {
       const auto id = entry_counter_id(now.id, now.rule->counters[i]);
       const auto initial = default_of(now.rule->counters[i]);
-      // A version that did not know the counter may have removed an earlier entry with this key.
-      if (old == nullptr) clear_cell(id);
       if (old != nullptr) has_changes |= split_counter(id, old->counters[i], initial);
       const auto from = old != nullptr ? old->counters[i] : initial;
       if (from == now.counters[i]) continue;

@@ -245,6 +245,20 @@ TEST(Merging, CountersOfAMapContinueFromValuesStoredWithoutTheAnnotation) {
   count_votes_across_an_upgrade<merges::PlainPoll>();
 }
 
+TEST(Merging, RemovalOfAMapEntryCancelsCountersThatItsVersionDoesNotKnow) {
+  using merges::Poll, merges::UncountedPoll;
+  two_leaders both{service_with_record<Poll>()};
+  both.run_at<Poll>(0, [](auto& poll) { merges::write_poll({{"tea", {5}}}, poll.edit()); });
+  both.sync();
+  both.upgrade(service_with_record<UncountedPoll>());
+  both.run_at<UncountedPoll>(1, [](auto& poll) { poll.edit().initTallies(0); });
+  both.run_at<UncountedPoll>(1, [](auto& poll) { merges::write_poll({{"tea", {}}}, poll.edit()); });
+  both.upgrade(service_with_record<Poll>());
+  both.run_at<Poll>(1, [](auto& poll) {
+    EXPECT_EQ(merges::describe_poll(merges::read_poll(poll.read())), "tea=0 ");
+  });
+}
+
 template <class Before>
 void edit_an_article_across_an_upgrade() {
   two_leaders both{service_with_record<Before>()};

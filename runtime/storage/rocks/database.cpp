@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <vector>
 
 namespace understudy::rocks {
 
@@ -57,6 +58,20 @@ failure to_failure(const rocksdb::Status& rocks_status, const std::string& path)
   if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound())
     return {errc::corrupted, std::move(text)};
   return {errc::io_failed, std::move(text)};
+}
+
+void flush_listener::OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) {
+  std::vector<std::string> names;
+  std::uint64_t written = 0;
+  if (!db->GetLiveFiles(names, &written, /*flush_memtable=*/false).ok()) return;
+  for (const auto& name : names) {
+    if (!name.starts_with("/MANIFEST-")) continue;
+    std::error_code error;
+    const auto size = std::filesystem::file_size(db->GetName() + name, error);
+    if (error ? error != std::errc::no_such_file_or_directory : size >= written) continue;
+    auto damage = rocksdb::Status::Corruption(name.substr(1), "the file was deleted or cut");
+    OnBackgroundError(rocksdb::BackgroundErrorReason::kManifestWrite, &damage);
+  }
 }
 
 void flush_listener::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& job) {

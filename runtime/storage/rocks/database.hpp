@@ -56,6 +56,9 @@ class flush_listener final : public rocksdb::EventListener {
   /// database was resumed.
   rocksdb::Status wait_for_flush(std::uint64_t sequence) const;
   void clear_error();
+  /// Reports a background error if the MANIFEST was deleted or cut. RocksDB would keep appending to
+  /// such a file, and the change log would drop entries that the database can no longer restore.
+  void OnFlushBegin(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override;
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& job) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override;
   /// Disables RocksDB's automatic error recovery. Recovery would flush at an arbitrary time, and

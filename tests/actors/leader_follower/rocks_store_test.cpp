@@ -393,6 +393,17 @@ TEST_F(RocksStore, KeepsTheTableFilesOfATruncatedManifest) {
   EXPECT_EQ(files_with(home_ / ("lists/records.damaged/" + name), ".sst"), tables);
 }
 
+TEST_F(RocksStore, NoticesADeletedManifestBeforeItCompactsTheLog) {
+  open(rocks_);
+  fill(1000);
+  for (const auto& each : std::filesystem::directory_iterator{path_of_database()})
+    if (each.path().filename().string().starts_with("MANIFEST")) std::filesystem::remove(each);
+  EXPECT_THROW(take_snapshot(), state_failure);
+  crash();
+  open(rocks_);
+  expect_everything();
+}
+
 // A crash during snapshot installation leaves a database that no snapshot refers to.
 TEST_F(RocksStore, DeletesPartiallyInstalledDatabase) {
   open(rocks_);

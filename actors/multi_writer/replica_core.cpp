@@ -137,10 +137,10 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
                        " is damaged and will be rebuilt once a replica that has the data is "
                        "reachable: " +
                        damage_);
-    damage_ =
-        "the change log of " + name_ +
-        " is damaged, and there is no other replica; restore the data directory or a backup: " +
-        damage_;
+    damage_ = "the change log of " + name_ +
+              " is damaged, and there is no other replica, so restore the data directory or a "
+              "backup if you can: " +
+              damage_;
     return log_event(node + ": " + damage_);
   }
   if (!opened) {

@@ -81,7 +81,7 @@ status check_log_exists(disk& storage, const group& replica_group) {
   if (!names) return names.error();
   if (!names->empty()) return done{};
   return failure{errc::corrupted, replica_group.directory +
-                                      ": the change log is missing, and there is no other replica; "
+                                      ": the change log is missing; "
                                       "to begin empty, delete " +
                                       marker + " and restart the node"};
 }
@@ -103,10 +103,9 @@ status check_log_end(const ports& node_ports, const group& replica_group) {
   if (!lost) return lost.error();
   if (!*lost) return done{};
   if (is_only_replica(replica_group))
-    return failure{
-        errc::corrupted,
-        **lost + ", and there is no other replica; to continue without the lost writes, delete " +
-            watermark_path(replica_group.directory) + " and restart the node"};
+    return failure{errc::corrupted, **lost + "; to continue without the lost writes, delete " +
+                                        watermark_path(replica_group.directory) +
+                                        " and restart the node"};
   node_ports.log->write(severity::event,
                         **lost + ": the replica fetches the lost entries from the other replicas");
   return done{};

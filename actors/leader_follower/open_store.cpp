@@ -13,6 +13,7 @@
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy::raft {
 
@@ -191,15 +192,7 @@ class startup_recovery {
     if (load_error == errc::corrupted) return replace_recovery_state(recovery.error().text);
     if (load_error != errc::none && load_error != errc::not_found) return recovery.error();
     if (recovery) limits_.log.tail_state = unsynced_tail_of(*ports_.disk, *recovery);
-    if (recovery && recovery->diverged) {
-      auto old_log = scan_log(*ports_.disk, directory_);
-      auto rebuilt =
-          rebuild(directory_ + ": the leader lacked entries that this replica had committed",
-                  quarantine_state::last_copy);
-      if (rebuilt && old_log)
-        (*rebuilt)->salvaged = {old_log->vote, recovery->votes_intact, recovery->rolled_back};
-      return rebuilt;
-    }
+    if (recovery && recovery->diverged) return set_last_copy_aside(*recovery);
     auto opened = open();
     if (!opened && opened.error().code == errc::corrupted)
       return rebuild(opened.error().text, quarantine_state::unexamined);
@@ -229,6 +222,20 @@ class startup_recovery {
  private:
   static bool is_empty(const replica_store& store) {
     return store.log->disk_bytes() == 0 && store.applied.is_none();
+  }
+
+  /// Rebuilds a replica whose log has diverged from the leader's. After a crash, the log may be set
+  /// aside already, and its vote is then unknown.
+  result<std::unique_ptr<replica_store>> set_last_copy_aside(const raft::recovery_state& recovery) {
+    const auto reason = directory_ + ": the leader lacked entries that this replica had committed";
+    auto segments = list_segments(*ports_.disk, directory_);
+    if (!segments) return segments.error();
+    if (segments->empty()) return rebuild(reason);
+    auto old_log = scan_log(*ports_.disk, directory_);
+    auto rebuilt = rebuild(reason, quarantine_state::last_copy);
+    if (rebuilt && old_log)
+      (*rebuilt)->salvaged = {old_log->vote, recovery.votes_intact, recovery.rolled_back};
+    return rebuilt;
   }
 
   /// A damaged file beside an empty log says no more than an empty directory. If the replica
@@ -345,6 +352,8 @@ class startup_recovery {
                               .disk_id = new_disk_id(),
                               .initial_members = {},
                               .boot_id = boot_id_};
+    // An intact log would open normally after a crash, so the flag must outlast its quarantine.
+    next.diverged = aside == quarantine_state::last_copy;
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
       return stored.error();
@@ -357,6 +366,9 @@ class startup_recovery {
       text += "; the old files are kept in " + files->pattern();
     }
     ports_.log->write(severity::event, text + ": " + reason);
+    if (std::exchange(next.diverged, false))
+      if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
+        return stored.error();
     auto opened = open();
     if (!opened) return opened;
     return with_recovery_state(std::move(*opened), std::move(next));
@@ -408,6 +420,16 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
   if (!store) return store;
   auto held = load_quarantines(node_ports.disk, parent_of(directory), *engine);
   if (!held) return held.error();
+  // A fresh replica may create the group again, whose entries then repeat the old epochs and
+  // indexes.
+  for (auto& each : *held) {
+    if ((*store)->recovery.kind != recovery_kind::fresh ||
+        each.files.state != quarantine_state::unexamined)
+      continue;
+    each.files.state = quarantine_state::kept;
+    const auto kept = conclude_quarantine(*node_ports.disk, each.files, each.files.state);
+    if (!kept && kept.error().code != errc::not_found) return kept.error();
+  }
   (*store)->quarantines = std::move(*held);
   return store;
 }

@@ -383,7 +383,7 @@ std::string role_base::describe_membership() const {
     return "no leader is replicating to this node. If " + name +
            " is new, start it with `run --join`; otherwise start the other nodes";
   if (is_recovering && (current.index().is_none() || leader_.is_none()))
-    return name + " has lost data and needs a leader to recover: start the other nodes";
+    return name + " has lost data and needs a leader to recover: start any node that is stopped";
   return {};
 }
 

@@ -9,8 +9,13 @@ namespace understudy::raft {
 
 namespace {
 
-/// The new epoch is the next multiple of this number, far above the epochs that the former members
-/// have reached. Their entries can then never be mistaken for entries of the recovered group.
+/// The new epoch lies beyond the next multiple of this number, far above the epochs that the former
+/// members have reached. Their entries can then never be mistaken for entries of the recovered
+/// group.
+///
+/// A random offset keeps two recoveries apart. Suppose that node a recovers, writes entries, and
+/// sets its damaged log aside. A second recovery starts from an empty log, and would otherwise
+/// reuse the epoch. Its entries would then seem to replace those files (quarantine_release.hpp).
 constexpr std::uint64_t recovered_epoch_step = 1'000'000;
 
 void report_log_end(frozen_actor* self, const assignment& row) {
@@ -34,9 +39,11 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   auto& store = self->store();
   const auto& node = self->node();
   const auto last = store.log->last_index();
+  const auto random = node.ports.random->next();
   const epoch next{
       (std::max(store.epoch(), store.log->last_epoch()).value / recovered_epoch_step + 1) *
-      recovered_epoch_step};
+          recovered_epoch_step +
+      random % (recovered_epoch_step / 2)};
   entry_content content;
   content.members = {{node.id, node.name, member_kind::voter}};
   content.assignment_version = row.version;
@@ -46,9 +53,8 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   store.salvaged.reset();
   self->store_vote({next, node.id}, [] {});
   store.append(encode_entry(last.next(), next, content));
-  const recovery_state member{.disk_id = node.ports.random->next() | 1,
-                              .initial_members = {},
-                              .boot_id = store.recovery.boot_id};
+  const recovery_state member{
+      .disk_id = random | 1, .initial_members = {}, .boot_id = store.recovery.boot_id};
   persist_recovery_state(self, member, [self, last] {
     self->node().ports.log->write(self->group().partition_event_severity(),
                                   self->group().name + " continues with the log of " +

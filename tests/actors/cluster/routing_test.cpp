@@ -7,6 +7,7 @@
 #include "actors/partitions/replica_directory.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/storage/quarantine.hpp"
 #include "tests/actors/entity/courier_cluster.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
@@ -256,6 +257,17 @@ TEST(PartitionManager, ADeletionKeepsTheWholeLogUntilItsLossesAreJournaled) {
   EXPECT_EQ(*storage->list("counter/log"), segments);
   EXPECT_TRUE(update_replica_directory(storage, "counter", removed, [] { return status{done{}}; }));
   EXPECT_EQ(run.files_of(node.name()), names{});
+}
+
+TEST(PartitionManager, ADeletionKeepsTheFilesThatARepairHasSetAside) {
+  const directory_target removed{.since = 0, .assignment_version = 9, .may_delete = true};
+  sim::disk_image image{sim::random_stream{1}};
+  const auto storage = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
+  ASSERT_TRUE(quarantine_replica(storage, "counter", quarantine_state::unexamined));
+  ASSERT_TRUE(storage->make_directory("counter/log"));
+  ASSERT_TRUE(update_replica_directory(storage, "counter", removed));
+  EXPECT_EQ(image.list("counter"), names{"log.damaged"});
+  EXPECT_TRUE(is_up_to_date(*inspect_replica_directory(*storage, "counter"), removed));
 }
 
 // -- Proxies

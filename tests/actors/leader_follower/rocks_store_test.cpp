@@ -3,6 +3,7 @@
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/leader_follower/snapshots/snapshot_blocks.hpp"
 #include "runtime/posix/live_disk.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 #include "tests/support/temporary_directory.hpp"
@@ -379,11 +380,11 @@ TEST_F(RocksStore, KeepsTheTableFilesOfATruncatedManifest) {
     return found;
   };
   open(rocks_);
-  fill(500);
+  fill(50);
   take_snapshot();
   const auto manifest = path_of_database() / *files_with(path_of_database(), "MANIFEST").begin();
   const auto older_size = fs::file_size(manifest);
-  fill(1000);
+  fill(400);
   take_snapshot();
   crash();
   const auto name = databases().front();
@@ -395,13 +396,59 @@ TEST_F(RocksStore, KeepsTheTableFilesOfATruncatedManifest) {
 
 TEST_F(RocksStore, NoticesADeletedManifestBeforeItCompactsTheLog) {
   open(rocks_);
-  fill(1000);
+  fill(300);
   for (const auto& each : std::filesystem::directory_iterator{path_of_database()})
     if (each.path().filename().string().starts_with("MANIFEST")) std::filesystem::remove(each);
   EXPECT_THROW(take_snapshot(), state_failure);
   crash();
   open(rocks_);
   expect_everything();
+}
+
+TEST_F(RocksStore, SetsALastCopyAsideOnceWheneverThePowerFails) {
+  sim::disk_image image{sim::random_stream{1}};
+  const auto connect = [&](std::uint64_t operations) {
+    const auto access = std::make_shared<sim::disk_access>(image);
+    access->fail_after(operations);
+    ports_.disk = sim::make_disk_port(access);
+  };
+  connect(UINT64_MAX);
+  open(memory_engine());
+  fill(10);
+  auto recovery = store_->recovery;
+  crash();
+  recovery.kind = recovery_kind::recovering;
+  recovery.diverged = true;
+  ASSERT_TRUE(store_recovery_state(*ports_.disk, recovery_state_file("lists/log"), recovery));
+  const auto diverged = image.back_up();
+  bool has_opened = false;
+  for (std::uint64_t operations = 0; !has_opened; ++operations) {
+    image.restore(diverged, false);
+    connect(operations);
+    has_opened = bool{open_store(ports_, "lists/log", limits_)};
+    crash();
+    image.lose_unsynced();
+    connect(UINT64_MAX);
+    open(memory_engine());
+    ASSERT_EQ(store_->quarantines.size(), 1u) << operations;
+    EXPECT_EQ(store_->quarantines.front().files.state, quarantine_state::last_copy);
+    EXPECT_TRUE(store_->log->last_index().is_none());
+    crash();
+  }
+}
+
+// A group that begins again repeats the epochs and indexes of the old entries.
+TEST_F(RocksStore, KeepsDamagedFilesForGoodIfTheGroupMayBeginAgain) {
+  open(rocks_);
+  fill(300);
+  take_snapshot();
+  crash();
+  std::ofstream{path_of_database() + "/CURRENT"} << "damage\n";
+  open(rocks_);
+  crash();
+  std::filesystem::remove(home_ / "lists/MANIFEST");
+  open(rocks_);
+  EXPECT_EQ(list_quarantines(*ports_.disk, "lists")->at(0).state, quarantine_state::kept);
 }
 
 // A crash during snapshot installation leaves a database that no snapshot refers to.

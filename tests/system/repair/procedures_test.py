@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Follows each procedure of docs/operate/recovery.md with both storage engines, on replicas whose logs are compacted."""
 
+import re
 import shutil
 import sys
 import unittest
@@ -247,6 +248,11 @@ class Procedures:
             stop_and_damage_log(cluster, "a")
             cluster.start("a")
             cluster.wait_for_event("a", "kept in kv/*.damaged-2")
+
+            # The second recovery starts from an empty log like the first, but its entries do not replace those files.
+            succeed(cluster, "recover --yes")
+            cluster.wait_until("a verdict on the files", lambda: cluster.add_keys(10) or re.search(r"damaged-2(,| again)", cluster.output("a")))
+            self.assertIn("a keeps kv/*.damaged-2", cluster.output("a"))
 
             cluster.stop("a")
             restore_set_aside_files(cluster.directory / "a/kv")

@@ -45,6 +45,7 @@ KINDS = {
     "cluster-id": "cluster_id/MANIFEST",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
+    "temporary": r".*\.(new|dbtmp)",
     "pending-versions": "pending-versions",
     "redo": r"_redo/[^/]+",
     "redo-watermark": r"_redo-\d\.watermark",
@@ -56,6 +57,9 @@ KINDS = {
     "snapshot": REPLICA + r"snapshots/[\w-]+\.snapshot",
     "installed-snapshot": REPLICA + r"snapshots/[\w-]+\.installed",
     "unfinished-snapshot": REPLICA + r"snapshots/[\w-]+\.(partial|incoming)",
+    "conflict-list": REPLICA + "losses/conflicts",
+    "conflict-checkpoint": REPLICA + "losses/unresolved",
+    "loss-journal": REPLICA + r"losses/\w+\.losses",
     "table": DATABASE + r"\d+\.sst",
     "rocks-current": DATABASE + "CURRENT",
     "rocks-identity": DATABASE + "IDENTITY",
@@ -101,7 +105,8 @@ def files_by_kind(directory):
 
 
 def contents_of(directory):
-    return b"".join(each.read_bytes() for each in directory.rglob("*") if each.is_file())
+    """Leaves out the redo log, which every start replays and deletes, and whose reused files hold obsolete bytes."""
+    return b"".join(each.read_bytes() for each in directory.rglob("*") if each.is_file() and each.parent.name != "_redo")
 
 
 class Table(StoredCluster):
@@ -115,6 +120,8 @@ class Table(StoredCluster):
         """Leaves the files of killed nodes. Node c, if there is one, has caught up by a snapshot."""
         self.start(self.nodes)
         self.wait_until_settled()
+        if self.pattern == "leader-leader" and "c" in self.nodes:
+            self.lose_a_conflict()
         if "c" in self.nodes:
             self.kill("c")
         self.add_keys_until_compacted(self.nodes[:2])
@@ -127,6 +134,16 @@ class Table(StoredCluster):
         self.images, self.imaged_keys = [self.take_image(node) for node in self.nodes], dict(self.acknowledged)
         # Maps each kind of file to the node that is damaged.
         self.victims = {kind: node for node in reversed(self.nodes) for kind in files_by_kind(self.directory / node)}
+
+    def lose_a_conflict(self):
+        """Gives node a a loss journal."""
+        self.kill_all()
+        for node in "ab":
+            self.start(node)
+            self.wait_until("a write", lambda: self.pipeline(node, [("CLIENT", "ACKNOWLEDGE", "async"), ("SET", "contested", node)])[1] == "+OK")
+            self.kill(node)
+        self.start(self.nodes)
+        self.wait_until("a loss journal", lambda: list(self.directory.glob("a/**/*.losses")))
 
     def run_cell(self, state, kind, damage):
         """Returns the outcome, which is "no file" if the node has no file of this kind that the damage would change."""
@@ -144,19 +161,26 @@ class Table(StoredCluster):
             path = max(files, key=used_bytes, default=None)
             if not path or (damage != "delete" and used_bytes(path) == 0):
                 return "no file"
+            before = path.read_bytes()
             DAMAGES[damage](path)
-            remains = contents_of(self.directory / victim)
+            intact = self.keys_in(contents_of(self.directory / victim))
+            if state == "running":  # The node may compact the older copies of these values, because it trusts the file.
+                intact -= self.keys_in(before) - self.keys_in(path.read_bytes() if path.exists() else b"")
         if state == "running":
-            self.await_outcome(victim, kind, remains, is_final=False)
+            self.await_outcome(victim, kind, intact, is_final=False)
             self.kill(victim)
         self.start([node for node in self.nodes if node not in self.processes])
-        return self.await_outcome(victim, kind, remains, is_final=True)
+        return self.await_outcome(victim, kind, intact, is_final=True)
 
-    def await_outcome(self, victim, kind, remains, is_final):
+    def keys_in(self, content):
+        return {key for key, value in self.acknowledged.items() if value[:32] in content}
+
+    def await_outcome(self, victim, kind, intact, is_final):
         def outcome():
             if refusal := self.refusal_of(victim):
                 return refusal
             try:
+                self.get(victim, "/readyz")  # Requests to a partition that does not serve would wait for their timeout.
                 return self.has_all_keys(victim) and self.try_batch(victim) and (not is_final or self.is_healed(victim)) and "served"
             except OSError:
                 return None
@@ -164,8 +188,7 @@ class Table(StoredCluster):
         if (found := wait_for("all writes or a refusal", outcome, LIMIT_S, 0.1)) == "served":
             return found
         self.assert_clear(victim)
-        kept = contents_of(self.directory / victim)
-        destroyed = [key for key, value in self.acknowledged.items() if value[:32] not in kept and value[:32] in remains]
+        destroyed = intact - self.keys_in(contents_of(self.directory / victim))
         assert not destroyed, f"the node has deleted {len(destroyed)} values that were intact"
         if len(self.nodes) > 1:
             assert kind in IDENTITY_KINDS, "the node must rebuild its replica from its peers"
@@ -220,7 +243,7 @@ def run_table(pattern, nodes, selection):
                 outcomes.append("FAILED")
                 details = f"\nrepeat with UNDERSTUDY_CELLS={name}\n{traceback.format_exc(-1)}{table.command('status', code=None)}"
                 details += "".join(f"-- {node}\n{table.output(node)[-3000:]}" for node in nodes)
-            print(f"{name}: {outcomes[-1]} ({time.monotonic() - start:.1f} s){details}", flush=True)
+            print(f"{name}: {outcomes[-1]} ({time.monotonic() - start:.1f} s){details}\n", end="", flush=True)
     return outcomes
 
 

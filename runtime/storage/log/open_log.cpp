@@ -86,7 +86,7 @@ result<std::optional<std::string>> describe_lost_end(disk& storage, const std::s
   if (!mark) return mark.error();
   if (mark->trust != log_trust::lost_end) return std::optional<std::string>{};
   auto text = directory + ": the change log has lost its end";
-  if (mark->segment.number != 0)
+  if (mark->end != 0)
     text += " (" + mark->segment.text() + " had at least " + std::to_string(mark->end) +
             " bytes of records)";
   return std::optional{std::move(text)};

@@ -137,7 +137,8 @@ std::uint64_t first_possible_hole(const segment_name& name, const watermark& mar
 
 bool ends_before_watermark(const recovered_log& log) {
   const auto& mark = log.mark;
-  if (log.segments.empty()) return mark.segment.number != 0;
+  if (mark.end == 0) return false;
+  if (log.segments.empty()) return true;
   const auto& newest = log.segments.back();
   if (newest.name.number != mark.segment.number) return newest.name.number < mark.segment.number;
   return newest.name.salt != mark.segment.salt || newest.content.end < mark.end;

@@ -1,7 +1,6 @@
 #include "runtime/storage/log/watermark.hpp"
 
 #include "runtime/bytes.hpp"
-#include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/record_format.hpp"
 
@@ -12,16 +11,20 @@
 namespace understudy {
 namespace {
 
-constexpr std::size_t watermark_fields_bytes = 6 * 8;
+constexpr std::size_t watermark_fields_bytes = 7 * 8;
 constexpr std::size_t watermark_file_bytes = watermark_fields_bytes + 8;
 
-std::optional<watermark> decode_watermark(std::string_view bytes) {
-  if (bytes.size() != watermark_file_bytes) return std::nullopt;
+/// Returns nullopt if the `bytes` of the file `source` are damaged.
+std::optional<watermark> decode_watermark(std::string_view bytes, const file& source) {
   const auto field = [&](std::size_t position) { return get_u64(bytes.data() + 8 * position); };
-  if (field(6) != XXH3_64bits(bytes.data(), watermark_fields_bytes)) return std::nullopt;
+  if (field(7) != XXH3_64bits(bytes.data(), watermark_fields_bytes)) return std::nullopt;
   const auto trust = std::min(field(4), static_cast<std::uint64_t>(log_trust::lost_end));
-  return watermark{
-      {field(0), field(1)}, field(2), field(3), static_cast<log_trust>(trust), field(5)};
+  watermark mark{{field(0), field(1)}, field(2), field(3), static_cast<log_trust>(trust), field(5)};
+  if (is_copy(source, static_cast<std::uint32_t>(field(6)))) {
+    mark.end = 0;
+    mark.trust = std::max(mark.trust, log_trust::doubted);
+  }
+  return mark;
 }
 
 /// Returns true if the offset alone distinguishes the two watermarks, and both cover some records.
@@ -41,15 +44,18 @@ std::string watermark_path(const std::string& directory) {
 }
 
 result<watermark> read_watermark(disk& storage, const std::string& path) {
-  const auto first = read_whole_file(storage, path, watermark_file_bytes);
-  if (!first && first.error().code == errc::not_found) return watermark{};
-  if (!first) return first.error();
-  if (const auto decoded = decode_watermark(*first)) return *decoded;
+  auto opened = storage.open(path, open_mode::read);
+  if (!opened && opened.error().code == errc::not_found) return watermark{};
+  if (!opened) return opened.error();
   // A transient read error must not switch the detection off.
-  const auto second = read_whole_file(storage, path, watermark_file_bytes);
-  if (!second) return second.error();
-  if (const auto decoded = decode_watermark(*second)) return *decoded;
-  if (*first != *second) return inconsistent_reads_error(path);
+  std::array<std::array<char, watermark_file_bytes>, 2> reads{};
+  for (auto& bytes : reads) {
+    if (auto count = read_fully(**opened, 0, std::as_writable_bytes(std::span{bytes})); !count)
+      return count.error();
+    if (const auto decoded = decode_watermark({bytes.data(), bytes.size()}, **opened))
+      return *decoded;
+  }
+  if (reads[0] != reads[1]) return inconsistent_reads_error(path);
   return watermark{};
 }
 
@@ -91,13 +97,15 @@ status watermark_writer::write(const watermark& next) {
     if (needs_sync_)
       if (auto synced = storage_.sync_directory(parent_of(path_)); !synced) return synced;
     handle_ = std::move(*opened);
+    file_id_ = file_id_of(*handle_);
   }
   std::array<std::uint64_t, watermark_file_bytes / 8> words{next.segment.number,
                                                             next.segment.salt,
                                                             next.end,
                                                             next.capacity,
                                                             static_cast<std::uint64_t>(next.trust),
-                                                            next.boot_id};
+                                                            next.boot_id,
+                                                            file_id_};
   words.back() = XXH3_64bits(words.data(), watermark_fields_bytes);
   auto stored = handle_->write_at(0, std::as_bytes(std::span{words}));
   if (stored && needs_sync_) stored = handle_->sync();

@@ -13,8 +13,11 @@
 /// Invariant: the watermark is never ahead of the synced records, so a power failure raises no
 /// false alarm. A missing or damaged watermark proves nothing, and is replaced.
 ///
-/// File layout: the fields of `watermark` as u64, and the XXH3 hash of those bytes. The file fits
-/// into one sector, so a write cannot tear. All functions block.
+/// A file backup of a running node may copy the watermark later than the segments. A copied
+/// watermark therefore has no offset, and only makes the log count as a copy.
+///
+/// File layout: the fields of `watermark` and the file's id (file_id_of()) as u64, and the XXH3
+/// hash of those bytes. The file fits into one sector, so a write cannot tear. All functions block.
 ///
 /// Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (2018), 3.3.
 
@@ -33,7 +36,7 @@ enum class log_trust : unsigned char {
 
 struct watermark {
   segment_name segment;        ///< The newest file with synced records. Number 0 if there is none.
-  std::uint64_t end = 0;       ///< The offset up to which that file is synced.
+  std::uint64_t end = 0;       ///< The offset up to which that file is synced, or 0.
   std::uint64_t capacity = 0;  ///< The preallocated size of that file.
   /// Stays until the log's next write, so that the owner can first store the consequences.
   log_trust trust = log_trust::intact;
@@ -76,6 +79,7 @@ class watermark_writer {
   const std::string path_;
   std::mutex mutex_;
   std::unique_ptr<file> handle_;
+  std::uint32_t file_id_ = 0;  ///< Of `handle_`.
   watermark written_;
   bool needs_sync_ = false;  ///< True from a change that must be synced until the sync succeeds.
 };

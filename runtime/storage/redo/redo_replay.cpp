@@ -135,7 +135,8 @@ result<redo_health> replay_redo_files(disk& storage) {
     if (!is_whole) return is_whole.error();
     if (*is_whole) continue;
     const bool is_same_boot = mark->boot_id != 0 && mark->boot_id == storage.boot_id();
-    trust = std::max(trust, is_same_boot ? log_trust::doubted : log_trust::lost_end);
+    const bool is_backup = mark->trust == log_trust::doubted;
+    trust = std::max(trust, is_same_boot || is_backup ? log_trust::doubted : log_trust::lost_end);
   }
   // The files are deleted last, so that a crash cannot leave a log that is wrongly trusted.
   if (trust != log_trust::intact)

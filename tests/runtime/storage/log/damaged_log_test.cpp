@@ -151,6 +151,29 @@ TEST(LostEnd, IsNotAssumedIfNoRecordIsMissing) {
   }
 }
 
+// A backup of a running node copies the watermark some time after the segments.
+TEST(LostEnd, IsNotAssumedInAFileBackupUnlessASegmentIsCut) {
+  for (const auto& [later_entries, is_cut] : {std::pair{1, false}, {6, false}, {1, true}}) {
+    log_to_damage subject;
+    auto backup = subject.image.back_up();
+    subject.add(later_entries);
+    backup["log/WATERMARK"] = subject.image.back_up().at("log/WATERMARK");
+    subject.kill();
+    subject.image.restore(backup, /*copied=*/true);
+    if (is_cut) subject.cut(2, 2000);
+    for (int start = 0; start < 2; ++start) {
+      subject.open();
+      EXPECT_TRUE(*is_log_copied(*subject.disk, subject.directory));
+      EXPECT_EQ(subject.has_lost_end(), is_cut);
+    }
+    subject.add(1);
+    subject.kill();
+    subject.remove(subject.path(3));
+    subject.open();
+    EXPECT_TRUE(subject.has_lost_end()) << "the segment after the copies was the node's own";
+  }
+}
+
 TEST(OpenLog, NoticesDamageToTheSegmentThatItAppendsTo) {
   using testing::HasSubstr;
   log_to_damage intact, deleted, cut, zeroed;

@@ -376,6 +376,20 @@ TEST_F(RedoLog, ALostRedoLogDoesNotPassForAnEmptyOne) {
     });
 }
 
+TEST_F(RedoLog, AFileBackupOfARunningNodeCountsOnlyAsACopy) {
+  start();
+  write_to_all(3);
+  auto backup = image.back_up();
+  write_to_all(3);
+  backup[redo_watermark_path(1)] = image.back_up().at(redo_watermark_path(1));
+  lose_power();
+  image.restore(backup, /*copied=*/true);
+  for (auto& each : logs) each.durable = 4;
+  ASSERT_TRUE(open_all());
+  EXPECT_TRUE(*is_log_copied(*disk, logs[0].directory));
+  EXPECT_FALSE(*describe_lost_end(*disk, logs[0].directory));
+}
+
 TEST_F(RedoLog, ReplayRestoresTheZeroedEndOfASegment) {
   start();
   write_to_all(5);

@@ -4,6 +4,7 @@
 
 #include <xxhash.h>
 
+#include <array>
 #include <cstring>
 
 namespace understudy {
@@ -124,6 +125,13 @@ std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file
   if (file_start.size() < segment_header_bytes) return std::nullopt;
   const auto* payload = file_start.data() + record_header_bytes;
   if (load_le<std::uint64_t>(payload) != segment_magic) return std::nullopt;
+  // If the payload has its hash with this program's version, then the version field is damaged.
+  std::array<std::byte, segment_header_payload_bytes> repaired{};
+  std::memcpy(repaired.data(), payload, repaired.size());
+  store_le(repaired.data() + 8, log_format_version);
+  if (payload_hash(repaired.data(), repaired.size()) ==
+      load_le<std::uint64_t>(file_start.data() + 8))
+    return log_format_version;
   return load_le<std::uint32_t>(payload + 8);
 }
 

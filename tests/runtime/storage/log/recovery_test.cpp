@@ -127,7 +127,11 @@ TEST_F(Recovery, RejectsACorruptHeaderOfTheNewestSegment) {
 TEST_F(Recovery, RejectsNewerFormats) {
   append(1, "a");
   run();
+  append(1, "b");
+  run();
   write(path(0), record_header_bytes + 8, std::string("\2\0\0\0", 4));
+  EXPECT_EQ(reopen_error().code, errc::corrupted) << "the hash is still that of version 1";
+  write(path(0), 8, "new hash");
   auto error = reopen_error();
   EXPECT_EQ(error.code, errc::newer_format);
   EXPECT_THAT(error.text, HasSubstr("format 2"));

@@ -7,7 +7,24 @@
 namespace understudy::swarm {
 namespace {
 
+constexpr std::string_view tag_start = "<job ";
+
+/// An entity has no constructor arguments.
+outside_world* outside_of_entities = nullptr;
+
+void note_handler(std::uint64_t id) {
+  auto& last = outside_of_entities->last_handled_at[id];
+  last = std::max(last, outside_of_entities->now());
+}
+
+/// Fills in a message to an inbox.
+void fill_mark(Deliver::Builder out, std::uint64_t id, mark_kind kind) {
+  note_handler(id);
+  out.setMark(mark_of(id, kind));
+}
+
 void perform(Job::Reader job) {
+  note_handler(job.getId());
   simulate_work(std::chrono::microseconds{job.getMicros()});
   if (job.getEnding() == Job::Ending::REJECT)
     throw rejected{"the job asks for a rejection", "asked_for"};
@@ -35,6 +52,7 @@ struct bank : effect {
 };
 
 void fill_order(Order::Builder order, Start::Reader start, Order::Action action) {
+  note_handler(start.getJob().getId());
   order.setId(start.getJob().getId());
   order.setAction(action);
 }
@@ -42,6 +60,7 @@ void fill_order(Order::Builder order, Start::Reader start, Order::Action action)
 service make_shop(const cluster_config& config, outside_world& outside) {
   service shop{"shop"};
   shop.add<tally>("tally").add<courier>("courier").add<bank>("bank", &outside);
+  shop.add<reminder>("reminder");
   if (!config.find_service("depot")) shop.add<inbox>("inbox");
   if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;
   shop.add<board>("board").add<saga>("saga").add<parcel>("parcel").add<journey>("journey");
@@ -68,6 +87,16 @@ std::string inbox_key(std::uint64_t id, int copy) {
   return std::to_string(id / 32) + "." + std::to_string(copy);
 }
 
+std::string tag_of(std::uint64_t id) {
+  return std::string{tag_start} + std::to_string(id) + ">";
+}
+
+std::string find_tag(std::string_view request) {
+  const auto start = request.find(tag_start);
+  if (start == request.npos) return {};
+  return std::string{request.substr(start, request.find('>', start) + 1 - start)};
+}
+
 void tally::on(Add::Reader add, Total::Builder out) {
   edit().setValue(read().getValue() + add.getAmount());
   out.setValue(read().getValue());
@@ -80,6 +109,7 @@ void tally::on(Get::Reader get, Total::Builder out) const {
 }
 
 void inbox::on(Deliver::Reader deliver) {
+  note_handler(deliver.getMark() / static_cast<std::uint64_t>(mark_kind::count));
   edit().setMarks(append(read().getMarks(), deliver.getMark()));
 }
 
@@ -121,7 +151,26 @@ void courier::on(Due::Reader due) {
 }
 
 void courier::deliver(std::uint64_t id, mark_kind kind) {
-  send<Deliver>(ref<inbox>{inbox_key(id)}).setMark(mark_of(id, kind));
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(id)}), id, kind);
+}
+
+void reminder::on(Arm::Reader arm) {
+  edit().setEvents(read().getEvents() + 1);
+  timer<Due>(std::min(now_ms() + arm.getDelayMillis(), arm.getLatestMillis()))
+      .setId(arm.getJob().getId());
+  note_handler(arm.getJob().getId());
+}
+
+void reminder::on(Disarm::Reader, Total::Builder out) {
+  if (read().getEvents() != 1) return;
+  edit().setEvents(read().getEvents() + disarmed);
+  cancel<Due>();
+  out.setValue(1);
+}
+
+void reminder::on(Due::Reader due) {
+  edit().setEvents(read().getEvents() + 1);
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(due.getId())}), due.getId(), mark_kind::done);
 }
 
 void board::on(Await::Reader await, responder<Total> client) {
@@ -132,8 +181,8 @@ void board::on(Await::Reader await, responder<Total> client) {
 
 void board::on(answer<Ask> asked) {
   const auto id = asked.request().getJob().getId();
-  send<Deliver>(ref<inbox>{inbox_key(id)})
-      .setMark(mark_of(id, asked.done() ? mark_kind::done : mark_kind::failed));
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(id)}), id,
+            asked.done() ? mark_kind::done : mark_kind::failed);
   if (is_open(asked.name())) reply<Total>(asked.name());
 }
 
@@ -167,7 +216,7 @@ void saga::finished(const ending& end) {
 
 void saga::deliver(mark_kind kind) {
   const auto id = read().getStart().getJob().getId();
-  send<Deliver>(ref<inbox>{inbox_key(id)}).setMark(mark_of(id, kind));
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(id)}), id, kind);
 }
 
 void parcel::on(Await::Reader await, responder<Total> parent) {
@@ -188,7 +237,7 @@ void parcel::ship() {
 
 void parcel::deliver(mark_kind kind) {
   const auto id = read().getStart().getJob().getId();
-  send<Deliver>(ref<inbox>{inbox_key(id)}).setMark(mark_of(id, kind));
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(id)}), id, kind);
 }
 
 void journey::on(Await::Reader await, responder<Total> client) {
@@ -213,10 +262,10 @@ void journey::deliver() {
 
 void journey::finished(const ending& end) {
   const auto id = read().getStart().getJob().getId();
-  send<Deliver>(ref<inbox>{inbox_key(id)})
-      .setMark(mark_of(id, end.done()        ? mark_kind::done
-                           : end.abandoned() ? mark_kind::abandoned
-                                             : mark_kind::failed));
+  fill_mark(send<Deliver>(ref<inbox>{inbox_key(id)}), id,
+            end.done()        ? mark_kind::done
+            : end.abandoned() ? mark_kind::abandoned
+                              : mark_kind::failed);
   for (const auto& name : end.not_undone)
     if (name != "screen")
       send<Deliver>(ref<inbox>{inbox_key(id)})
@@ -233,6 +282,7 @@ void desk::on(Once::Reader once, Total::Builder) {
 
 app make_application(const cluster_config& config, outside_world& outside) {
   app made{.name = "swarm", .version = config.find_service("counter") ? "2" : "1"};
+  outside_of_entities = &outside;
   outside.has_run_second_version |= made.version == "2";
   if (config.find_service("kv")) made.services.push_back(kv::make_service());
   if (config.find_service("shop")) made.services.push_back(make_shop(config, outside));

@@ -25,6 +25,7 @@ struct outside_world {
   std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
   std::map<std::uint64_t, std::set<std::string>> effect_ids;
   std::map<std::uint64_t, std::set<Order::Action>> actions;  ///< By the partners of a `journey`.
+  std::map<std::uint64_t, duration> last_handled_at;         ///< By any handler of the job's work.
   /// The singleton's epoch at the start of each of its handlers, by virtual time and node.
   std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
   std::vector<span> spans;
@@ -49,6 +50,10 @@ constexpr std::uint64_t mark_of(std::uint64_t id, mark_kind kind) {
 /// Returns the key of the inbox for the job `id`. A fan-out reaches `fan_out_copies` inboxes.
 std::string inbox_key(std::uint64_t id, int copy = 0);
 inline constexpr int fan_out_copies = 3;
+/// Returns the text that names the job `id` within a request.
+std::string tag_of(std::uint64_t id);
+/// Returns the first tag_of() in the bytes of a request, or an empty string.
+std::string find_tag(std::string_view request);
 
 struct tally : entity<Total> {
   using requests = list<Add, Get>;
@@ -76,6 +81,19 @@ struct courier : entity<Progress> {
 
  private:
   void deliver(std::uint64_t id, mark_kind kind);
+};
+
+/// Sets a timer of minutes, which a client may cancel. The key is the id of the job that sets it.
+struct reminder : entity<Reminder> {
+  using requests = list<Arm, Disarm>;
+  using messages = list<Due>;
+  static constexpr bool tolerates_repeats = true;
+  /// The events of the state count 1 each, except for the cancellation.
+  static constexpr std::int64_t disarmed = 1000;
+  void on(Arm::Reader arm);
+  /// Replies with 1 if it has cancelled the timer, and otherwise with 0.
+  void on(Disarm::Reader, Total::Builder out);
+  void on(Due::Reader due);
 };
 
 /// Replies late, or fans out over a table.
@@ -156,7 +174,8 @@ struct desk : actor {
   outside_world* outside_;
 };
 
-/// Returns the program with the services and singletons of `config`.
+/// Returns the program with the services and singletons of `config`. The entities of all programs
+/// report to the `outside` of the newest call, so only one cluster may run at a time.
 app make_application(const cluster_config& config, outside_world& outside);
 
 }  // namespace understudy::swarm

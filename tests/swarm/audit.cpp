@@ -1,17 +1,30 @@
 #include "tests/swarm/audit.hpp"
 
+#include "messages/text.hpp"
+
 #include <fmt/ranges.h>
 
 namespace understudy::swarm {
 namespace {
 
-tally_promises promises_of(deployment& cluster, const std::string& service) {
-  const auto pattern = cluster.config().find_service(service)->replication;
-  return {.pattern = pattern,
-          .keeps_commits = cluster.keeps_commits(service),
-          .keeps_async_writes = pattern != replication_pattern::leader_follower &&
-                                !cluster.damage.has_lost_disk &&
-                                !cluster.damage.abandoned_hand_overs.contains(service),
+bool has_leader(const deployment& cluster, const std::string& service) {
+  return cluster.config().find_service(service)->replication ==
+         replication_pattern::leader_follower;
+}
+
+std::string inbox_service(const deployment& cluster) {
+  return cluster.config().find_service("depot") ? "depot" : "shop";
+}
+
+/// Returns the promises of the partition of `service` that has `key`.
+tally_promises promises_of(deployment& cluster, const std::string& service,
+                           const std::string& key) {
+  const auto group = group_of(cluster, service, key);
+  return {.pattern = cluster.config().find_service(service)->replication,
+          .group = group,
+          .excused = &cluster.excused(),
+          .is_journaled = [&](const auto& request) { return cluster.journals.lists(request); },
+          .has_dropped_losses = cluster.journals.has_dropped(group),
           .has_fresh_reads = !cluster.ever(service,
                                            [&](const service_config& each) {
                                              return each.read_lease &&
@@ -28,6 +41,15 @@ call_result<Reply> must_succeed(deployment& cluster, const call_result<Reply>& c
   if (!call.wait().done())
     cluster.world().fail("progress: a final read fails: " + call.error_message());
   return call;
+}
+
+key_state read_key(deployment& cluster, const std::string& key) {
+  auto& client = cluster.client(one_of(cluster.world().random(), cluster.reachable()));
+  const auto lifetime = call_kv(client, {"PTTL", key});
+  const auto value = must_succeed(cluster, call_kv(client, {"GET", key}));
+  if (value.reply().isNil()) return {};
+  return {std::string{text_of(value.reply().getBulk())},
+          must_succeed(cluster, lifetime).reply().getInteger() != -1};
 }
 
 std::int64_t read_tally(deployment& cluster, const std::string& service, const std::string& key) {
@@ -115,34 +137,58 @@ const char* check_journey(std::uint64_t id, const recorded_job& job, deployment&
              : nullptr;
 }
 
-/// Returns the promise that the background work of `job` has broken, or null.
-const char* check_background(std::uint64_t id, const recorded_job& job, deployment& cluster,
-                             inbox_reader& inboxes) {
-  const auto sender = promises_of(cluster, "shop");
-  const auto receiver =
-      cluster.config().find_service("depot") ? promises_of(cluster, "depot") : sender;
-  const auto has_leader = [](const auto& each) {
-    return each.pattern == replication_pattern::leader_follower;
+/// Returns true if `holds` is true for any partition of `service`.
+bool any_group_of(const deployment& cluster, const std::string& service,
+                  const std::function<bool(const std::string&)>& holds) {
+  const auto count = cluster.config().find_service(service)->partitions;
+  for (std::uint32_t i = 0; i < count; ++i)
+    if (holds(group_name(service, {i, count}))) return true;
+  return false;
+}
+
+/// Returns true if a partition may have lost commits while the handlers of the job `id` ran.
+bool may_lose_work(std::uint64_t id, const recorded_job& job, deployment& cluster) {
+  const auto until = std::max(job.completed_at, cluster.outside.last_handled_at[id]);
+  const auto may_lose = [&](const std::string& group) {
+    return cluster.excused().may_lose({group, job.invoked_at, until});
   };
+  return any_group_of(cluster, "shop", may_lose) ||
+         any_group_of(cluster, inbox_service(cluster), may_lose);
+}
+
+/// Returns the fate of the acknowledged request `id` if its work has left no trace.
+write_fate fate_without_trace(std::uint64_t id, const write_span& span, deployment& cluster) {
+  const bool needs_journal = span.level == acknowledgement::async && has_leader(cluster, "shop");
+  if (cluster.excused().may_lose(span) ||
+      (needs_journal && cluster.journals.has_dropped(span.group)))
+    return write_fate::excused;
+  return needs_journal && cluster.journals.lists(tag_of(id)) ? write_fate::journaled
+                                                             : write_fate::lost;
+}
+
+/// Returns the promise that the background work of `job` has broken, or null. `is_durable` is true
+/// if the work must have ended.
+const char* check_background(std::uint64_t id, const recorded_job& job, deployment& cluster,
+                             inbox_reader& inboxes, bool is_durable, bool keeps_commits) {
+  const bool sender_has_leader = has_leader(cluster, "shop");
+  const bool receiver_has_leader = has_leader(cluster, inbox_service(cluster));
   const bool fails = job.ending != Job::Ending::SUCCEED;
   const auto endings = inboxes.count(id, fails ? mark_kind::failed : mark_kind::done);
   const auto effects = cluster.outside.effect_ids[id].size();
   if (inboxes.count(id, mark_kind::fired_early) > 0) return "a timer has fired early";
   if (job.outcome == outcome_kind::rejected && endings + effects > 0)
     return "a rejected request has started work";
-  if (!sender.keeps_commits || !receiver.keeps_commits) return nullptr;
+  if (!keeps_commits) return nullptr;
   if (job.kind == "journeys")
     return check_journey(id, job, cluster, [&](mark_kind kind) {
       // An inbox with several writers may handle a mark twice.
-      return std::min(inboxes.count(id, kind), has_leader(receiver) ? SIZE_MAX : 1);
+      return std::min(inboxes.count(id, kind), receiver_has_leader ? SIZE_MAX : 1);
     });
   if (inboxes.count(id, fails ? mark_kind::done : mark_kind::failed) > 0)
     return "work has the wrong ending";
-  const bool is_durable = job.outcome == outcome_kind::done &&
-                          (job.acknowledge != acknowledgement::async || sender.keeps_async_writes);
-  if (endings == 0 && (is_durable || (effects > 0 && has_leader(sender))))
+  if (endings == 0 && (is_durable || (effects > 0 && sender_has_leader)))
     return "accepted work is lost";
-  if (!has_leader(sender) || !has_leader(receiver)) return nullptr;
+  if (!sender_has_leader || !receiver_has_leader) return nullptr;
   if (endings > 1) return "work has ended twice";
   if (effects > 1) return "an effect has run under two ids";
   for (int copy = 1; job.kind == "fan_outs" && copy < fan_out_copies; ++copy)
@@ -175,6 +221,12 @@ bool has_dropped_spans(deployment& cluster) {
   });
 }
 
+std::string describe_violation(const std::string& violation, const tally_promises& promised,
+                               const std::string& key) {
+  return fmt::format("{}: {}\n  key {} of {}", traits_of(promised.pattern).name, violation, key,
+                     promised.group);
+}
+
 std::string describe_trace(const deployment& cluster, const std::string& trace_id) {
   std::string text;
   for (const auto& each : cluster.outside.spans)
@@ -187,33 +239,74 @@ std::string describe_trace(const deployment& cluster, const std::string& trace_i
 
 }  // namespace
 
-std::string audit_tallies(const client_record& record, deployment& origin, deployment& holder,
-                          duration time) {
+std::string audit_tallies(const client_record& record, deployment& cluster, statistics& stats) {
   for (const auto& [name, history] : record.tallies) {
-    auto promised = promises_of(origin, name.first);
-    promised.keeps_async_writes &= &origin == &holder;
+    const auto promised = promises_of(cluster, name.first, name.second);
     auto violation = history.check(promised);
     if (violation.empty())
-      violation = history.check_final(read_tally(holder, name.first, name.second), time, promised);
-    if (!violation.empty())
-      return fmt::format(
-          "{}: {}\n  key {} of {}/{}", traits_of(promised.pattern).name, violation, name.second,
-          name.first,
-          partition_of(name.second, origin.config().find_service(name.first)->partitions));
+      violation =
+          history.check_final(read_tally(cluster, name.first, name.second), promised, stats);
+    if (!violation.empty()) return describe_violation(violation, promised, name.second);
+    stats.mark(check::counters);
+  }
+  return {};
+}
+
+std::string audit_restored_tallies(const client_record& record, deployment& origin,
+                                   deployment& restored, duration time) {
+  for (const auto& [name, history] : record.tallies) {
+    const auto promised = promises_of(origin, name.first, name.second);
+    const auto violation =
+        history.check_backup(read_tally(restored, name.first, name.second), time, promised);
+    if (!violation.empty()) return describe_violation(violation, promised, name.second);
+  }
+  return {};
+}
+
+std::string audit_keys(const client_record& record, deployment& cluster, statistics& stats) {
+  for (const auto& [key, history] : record.keys) {
+    const auto group = promises_of(cluster, "kv", key);
+    const key_promises promised{
+        cluster.excused(), has_leader(cluster, "kv"),
+        cluster.config().find_service("kv")->conflicts == conflict_policy::siblings,
+        [&](const key_write& write) { return cluster.journals.lists(write.request); },
+        group.has_dropped_losses};
+    const auto last = read_key(cluster, key);
+    for (const auto& write : history.writes()) {
+      if (write.outcome != outcome_kind::done) continue;
+      const auto fate = history.fate_of(write, last, promised);
+      const auto* violation = write.effect == key_effect::renew   ? "a renewed key is gone"
+                              : write.effect == key_effect::erase ? "a deleted key is back"
+                                                                  : "a write to a key is lost";
+      if (fate == write_fate::lost)
+        return describe_violation(
+            fmt::format("{}\n  {:.40}, among:{}", violation, write.request, history.describe(last)),
+            group, key);
+      stats.count(fate);
+      if (fate == write_fate::excused) continue;
+      stats.mark(check::keys);
+      if (write.effect == key_effect::renew && key.starts_with('n')) stats.mark(check::renewals);
+    }
   }
   return {};
 }
 
 std::string audit_registers(const client_record& record, deployment& cluster) {
-  if (record.registers.empty()) return {};
-  const auto promised = promises_of(cluster, "kv");
-  if (promised.pattern != replication_pattern::leader_follower || !promised.keeps_commits ||
-      !promised.has_fresh_reads)
+  if (record.registers.empty() || !has_leader(cluster, "kv") ||
+      !promises_of(cluster, "kv", {}).has_fresh_reads)
     return {};
+  std::set<std::string> excused_keys;
+  for (const auto& [key, history] : record.keys)
+    for (const auto& each : history.writes())
+      if (each.outcome != outcome_kind::rejected && cluster.excused().may_lose(each.span))
+        excused_keys.insert(key);
   // A slow handler runs ahead of the simulation, so the clients have not recorded in time order.
   std::multimap<std::int64_t, const checkers::operation*> events;
-  for (const auto& each : record.registers) events.emplace(each.time_ns, &each);
-  for (const auto& each : record.registers) events.emplace(each.completed_ns, &each);
+  for (const bool is_end : {false, true})
+    for (const auto& each : record.registers)
+      if (!excused_keys.contains(each.key))
+        events.emplace(is_end ? each.completed_ns : each.time_ns, &each);
+  if (!events.empty()) cluster.stats.mark(check::linearizability);
   checkers::history history;
   std::map<std::int64_t, checkers::history::index> invoked;
   for (const auto& [time, op] : events)
@@ -227,26 +320,80 @@ std::string audit_registers(const client_record& record, deployment& cluster) {
              : "kv is not linearizable\n" + checked.explanation;
 }
 
-std::string audit_jobs(const client_record& record, deployment& cluster) {
+std::string audit_jobs(const client_record& record, deployment& origin, deployment& holder,
+                       statistics& stats) {
+  inbox_reader inboxes{holder};
+  for (const auto& [id, job] : record.jobs) {
+    const char* violation = nullptr;
+    if (job.kind == "stateless" || job.kind == "singleton") {
+      violation = check_unreplicated(holder.outside.executions[id], job.outcome);
+    } else {
+      const bool keeps_commits =
+          !holder.damage.has_gaps_in_backup && !may_lose_work(id, job, origin);
+      const auto fate = fate_without_trace(id,
+                                           {group_of(origin, "shop", job.key), job.invoked_at,
+                                            job.completed_at, job.acknowledge, job.node},
+                                           origin);
+      const bool is_done = job.outcome == outcome_kind::done;
+      violation =
+          check_background(id, job, holder, inboxes,
+                           is_done && fate == write_fate::lost && !job.cancellation, keeps_commits);
+      if (keeps_commits) stats.mark(check::jobs);
+      if (is_done && keeps_commits)
+        stats.count(fate != write_fate::lost ? fate
+                    : job.cancellation       ? write_fate::overwritten
+                                             : write_fate::present);
+    }
+    if (violation) return fmt::format("{}: {}\n  {}", job.kind, violation, job.story);
+  }
+  return {};
+}
+
+std::string audit_cancellations(const client_record& record, deployment& cluster,
+                                bool was_partitioned, statistics& stats) {
   inbox_reader inboxes{cluster};
-  for (const auto& [id, job] : record.jobs)
-    if (const auto* violation =
-            job.kind == "stateless" || job.kind == "singleton"
-                ? check_unreplicated(cluster.outside.executions[id], job.outcome)
-                : check_background(id, job, cluster, inboxes))
-      return fmt::format("{}: {}\n  {}", job.kind, violation, job.story);
+  const auto& excused = cluster.excused();
+  for (const auto& [id, job] : record.jobs) {
+    if (!job.cancellation || !job.cancellation->is_done) continue;
+    const auto& span = job.cancellation->span;
+    const auto is_known_everywhere = [&](duration time) {
+      return excused.had_replicated(span.group, span.until, time, time);
+    };
+    // A clock that jumps ahead makes the timer due while the cancellation is still on its way.
+    const auto due_at = std::min(cluster.damage.clock_ahead_since, job.invoked_at + long_lifetime);
+    const bool is_early = due_at == cluster.damage.clock_ahead_since;
+    const bool may_be_on_absent_node =
+        span.level == acknowledgement::async && span.from < cluster.damage.absent_since;
+    const bool may_fire = !has_leader(cluster, "shop") && !is_known_everywhere(due_at) &&
+                          (is_early || was_partitioned || may_be_on_absent_node);
+    const auto fate = fate_without_trace(job.cancellation->id, span, cluster);
+    stats.count(fate == write_fate::lost ? write_fate::present : fate);
+    if (fate != write_fate::lost) continue;
+    const auto state = must_succeed(
+        cluster, cluster.client(cluster.reachable().front()).read(ref<reminder>{job.key}));
+    const auto* violation =
+        state.reply().getEvents() < reminder::disarmed        ? "a cancellation is lost"
+        : !may_fire && inboxes.count(id, mark_kind::done) > 0 ? "a cancelled timer has fired"
+                                                              : nullptr;
+    if (violation)
+      return fmt::format("{}\n {}, cancelled ({}) from {:.6f} to {:.6f}, in {}", violation,
+                         job.story, name_of(span.level), span.from / 1.0s, span.until / 1.0s,
+                         span.group);
+    if (!may_fire) stats.mark(check::cancelled_timers);
+  }
   return {};
 }
 
 std::string audit_watches(const client_record& record, deployment& cluster) {
   for (const auto& watch : record.watches) {
-    const auto promised = promises_of(cluster, "shop");
+    cluster.stats.mark(check::watches);
     const auto newest = read_tally(cluster, "shop", watch.key);
     const auto story = fmt::format("\n  {} at {}: {:x}; newest {:x}", watch.key, watch.node,
                                    fmt::join(watch.values, " "), newest);
     auto values = watch.values;
     values.push_back(newest);
-    if (promised.pattern == replication_pattern::leader_follower && promised.keeps_commits &&
+    if (has_leader(cluster, "shop") &&
+        !cluster.excused().may_lose({group_of(cluster, "shop", watch.key)}) &&
         std::ranges::adjacent_find(
             values, [](auto before, auto after) { return (before & ~after) != 0; }) != values.end())
       return "a watch has gone back, or has shown an uncommitted state" + story;
@@ -260,6 +407,7 @@ std::string audit_watches(const client_record& record, deployment& cluster) {
 
 std::string audit_spans(deployment& cluster, bool is_calm) {
   const bool keeps_commits = cluster.keeps_commits("shop") && cluster.keeps_commits("depot");
+  if (keeps_commits && !cluster.outside.spans.empty()) cluster.stats.mark(check::spans);
   std::map<std::string, const span*> by_id;
   std::map<std::string, std::size_t> deliveries;  // By inbox.
   for (const auto& each : cluster.outside.spans) {
@@ -277,9 +425,7 @@ std::string audit_spans(deployment& cluster, bool is_calm) {
                               : parent->second->trace_id != each.trace_id)
       return "a span has no parent in its trace\n  " + each.name +
              describe_trace(cluster, each.trace_id);
-  if (deliveries.empty() || !keeps_commits ||
-      promises_of(cluster, cluster.config().find_service("depot") ? "depot" : "shop").pattern !=
-          replication_pattern::leader_follower)
+  if (deliveries.empty() || !keeps_commits || !has_leader(cluster, inbox_service(cluster)))
     return {};
   inbox_reader inboxes{cluster};
   for (const auto& [key, count] : deliveries)
@@ -294,6 +440,10 @@ std::string audit_leases(deployment& cluster) {
            static_cast<double>(settings.drift_ppm) >= cluster.damage.drift_ppm &&
            !cluster.damage.has_lost_commits;
   };
+  for (const auto& service : cluster.config().services)
+    if (service.addresses && is_safe(*service.addresses)) cluster.stats.mark(check::leases);
+  if (const auto* desk = cluster.config().find_singleton("desk"); desk && is_safe(*desk))
+    cluster.stats.mark(check::leases);
   const auto& tokens = cluster.outside.fencing_tokens;
   const auto older =
       std::ranges::is_sorted_until(tokens, {}, [](const auto& each) { return each.second; });

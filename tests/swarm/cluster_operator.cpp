@@ -11,6 +11,8 @@
 
 #include <fmt/ranges.h>
 
+#include <ranges>
+
 #include "messages/leader_follower.capnp.h"
 
 namespace understudy::swarm {
@@ -33,6 +35,22 @@ void accept_rollbacks_of_empty_nodes(deployment& cluster) {
         !load_view(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk()))))
       host.accepted_schema_change = node.exit_message().substr(at + option.size());
   }
+}
+
+/// Returns true if the node `name`, or a part of it, does not start, and blames the file `path`.
+bool refuses_file(deployment& cluster, const std::string& name, const std::string& path) {
+  const auto blames = [&](const std::string& text) {
+    return text.find(path) != text.npos && text.find("newer program") == text.npos;
+  };
+  if (const auto& node = cluster.world().node(name); !node.running())
+    return blames(node.exit_message());
+  int restarts = 0;
+  for (const auto& each : cluster.world().timeline().entries() | std::views::reverse) {
+    if (each.message == "start " + name) break;
+    restarts +=
+        each.node == name && each.message.starts_with("child_restarts") && blames(each.message);
+  }
+  return restarts > 3;
 }
 
 /// Returns true if a node cannot leave, because `recover` has left too few others for its replicas.
@@ -189,12 +207,19 @@ void cluster_operator::recover() {
   for (const auto& name : cluster_.members()) {
     if (name == survivor || random_.bernoulli(0.3)) continue;
     lost_.push_back(name);
-    cluster_.machines.at(name).is_lost = cluster_.damage.has_lost_disk = true;
+    cluster_.damage.has_lost_disk = true;
     cluster_.damage.recovering[name] = lasting;
-    cluster_.world().node(name).crash();
+    destroy(name);
   }
   cluster_.world().run_for(2 * cluster_.config().timing.heartbeat_timeout);
   continue_recovery();
+}
+
+void cluster_operator::destroy(const std::string& name) {
+  cluster_.machines.at(name).is_lost = true;
+  cluster_.journals.read(cluster_.world().node(name));
+  cluster_.excused().add(name, loss_cause::machine);
+  cluster_.world().node(name).crash();
 }
 
 std::string cluster_operator::continue_recovery() {
@@ -214,8 +239,7 @@ std::string cluster_operator::continue_recovery() {
     if (output.find("no status from " + each.name) != output.npos &&
         !cluster_.view()->find(each.id) && std::ranges::count(lost_, each.name) == 0) {
       lost_.push_back(each.name);
-      cluster_.machines.at(each.name).is_lost = true;
-      cluster_.world().node(each.name).crash();
+      destroy(each.name);
     }
   if (output != "no group lacks a majority") return "recover: " + output;
   cluster_.damage.has_lost_commits = had_lost_commits;
@@ -410,7 +434,11 @@ void cluster_operator::follow_advice() {
         (cluster_.machines.at(name).joined ||
          node.exit_message().find(name + " was removed") == std::string::npos) &&
         node.exit_message().find("empty its data directory") != std::string::npos)
-      node.restart_empty();
+      cluster_.reset(name);
+  for (const auto& [name, files] : cluster_.damage.files)
+    if (std::ranges::any_of(
+            files, [&](const auto& each) { return refuses_file(cluster_, name, each.path); }))
+      cluster_.reset(name);
   if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.

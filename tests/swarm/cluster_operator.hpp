@@ -69,6 +69,7 @@ class cluster_operator {
   std::string continue_joins();
   std::string unfreeze();
   std::string fail_blocked_flows();
+  void destroy(const std::string& name);
   std::string continue_recovery();
   void follow_advice();
   void remove_misconfigured_nodes();

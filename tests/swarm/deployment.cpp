@@ -53,10 +53,34 @@ void apply_config(node_context& node, const cluster_config& config) {
   if (node.view()->generation() > 0) node.settings->follow(*node.view());
 }
 
+/// docs/operate/recovery.md: a node that knows no other node is reset with `run --join`.
+bool knows_peers(const machine& host) {
+  return host.joined || host.file.nodes.size() > 1;
+}
+
+duration watch_period_of(const cluster_config& config) {
+  return config.timing.election_timeout_min / 4;
+}
+
+/// Returns true if `damage` may hide that a log has lost its end. docs/operate/recovery.md lists
+/// these cases. `has_unsynced_end` is true after a power failure, and with `durability =
+/// "interval"`.
+bool may_hide_lost_entries(const sim::file_damage& damage, const std::vector<sim::file_damage>& all,
+                           bool has_unsynced_end) {
+  using enum sim::file_damage::kind;
+  const auto is_watermark = [](const sim::file_damage& each) {
+    return each.path.ends_with("WATERMARK") || each.path.ends_with(".watermark");
+  };
+  return damage.path.ends_with(".log") &&
+         (std::ranges::any_of(all, is_watermark) ||
+          (has_unsynced_end && (damage.how == flipped || damage.how == zeroed)));
+}
+
 }  // namespace
 
 deployment::deployment(const scenario& plan)
     : has_tight_limits_(plan.has_tight_limits),
+      has_restless_clocks_(plan.has_restless_clocks),
       versions_{*plan.file.parse()},
       // `settings apply` may raise the election timeout from half the profile's to twice that.
       invariants_(4 * 2 * timing::profile(config().profile)->election_timeout_min),
@@ -65,6 +89,8 @@ deployment::deployment(const scenario& plan)
               .timing = config().timing,
               .debug_logs = std::getenv("UNDERSTUDY_DEBUG_LOGS") != nullptr},
              {}),
+      excuses_(world_, watch_period_of(config()),
+               std::bind_front(&deployment::sync_interval_of, this)),
       views_(world_, {}),
       console_(world_, config()) {
   damage.forgets_keys = plan.forgets_keys;
@@ -80,7 +106,11 @@ deployment::deployment(const scenario& plan)
     world_.node(name).disk().set_slowdown(slowdown);
   if (plan.distance > 0s) world_.network().set_delay(plan.distance / 10, plan.distance);
   for (const auto& name : world_.nodes()) world_.node(name).start();
-  supervise();
+  repeat(config().timing.election_timeout_min, [this] { supervise(); });
+  repeat(watch_period_of(config()), [this] {
+    record_reported_gaps();
+    excuses_.observe(*view());
+  });
   if (!world_.run_until([this] { return !view()->nodes.empty(); }, 1s))
     world_.fail("no node starts: " + world_.node("a").exit_message());
 }
@@ -88,14 +118,18 @@ deployment::deployment(const scenario& plan)
 void deployment::add_checks() {
   world_.add_replica_check(std::bind_front(&deployment::check_replica, this));
   world_.add_check("messages", [this] {
+    if (messages_.violation()) excuses_.observe(*view());
     return messages_.violation() && keeps_commits("shop") && keeps_commits("depot")
                ? messages_.violation()
                : std::nullopt;
   });
   world_.set_disk_loss_guard([this](const std::string& name) {
-    // docs/operate/recovery.md: a node that knows no other node is reset with `run --join`.
-    const auto& host = machines.at(name);
-    return (host.joined || host.file.nodes.size() > 1) && try_lose_disk(name);
+    if (!knows_peers(machines.at(name)) || !try_lose_disk(name)) return false;
+    if (damage.hidden_rollbacks.contains({name, world_.now()})) {
+      excuses_.add_hidden_rollback(name, damage.hidden_rollbacks.at({name, world_.now()}));
+      damage.has_lost_commits = damage.has_hidden_rollback = true;
+    }
+    return true;
   });
 }
 
@@ -126,20 +160,27 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
   if (!violation) return std::nullopt;
   damage.has_repeated_vote |=
       damage.may_have_forked() && violation->find("two leaders") != std::string::npos;
-  return damage.has_lost_commits ? std::nullopt : std::optional{*violation + suffix()};
+  if (damage.has_lost_commits) excuses_.observe(*view());
+  const bool is_excused =
+      damage.has_lost_commits &&
+      (state.service == metadata_group_name || excuses_.may_lose({std::string{state.service}}));
+  return is_excused ? std::nullopt : std::optional{*violation + suffix()};
 }
 
 // -- Starting a node
 
 sim::node& deployment::add_machine(const std::string& name, machine added) {
   machines[name] = std::move(added);
-  return world_.add_node(name, std::bind_front(&deployment::boot, this));
+  auto& node = world_.add_node(name, std::bind_front(&deployment::boot, this));
+  if (has_restless_clocks_) node.clock().set_step_per_reading(duration{1});
+  return node;
 }
 
 caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   auto& host = world_.node(node->name);
   const bool is_foreign = host.context() != node;
   if (machines.at(node->name).is_lost) throw std::runtime_error{"the machine is lost"};
+  if (!is_foreign) record_losses_at_start(host);
   auto listed = *machines.at(node->name).file.parse();
   if (!listed.users.empty()) listed.file_users = first_users();
   auto application = make_application(listed, outside);
@@ -156,6 +197,10 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
     for (auto& each : started->services) each.addresses.reset();
     return make_program(application, *started)(system, node);
   }
+  for (auto& each : processes_)
+    if (each.node == node->name) each.replaced_at = std::min(each.replaced_at, world_.now());
+  processes_.push_back({node->name, &*std::ranges::find(versions_, started->shared_settings,
+                                                        &cluster_config::shared_settings)});
   // Slow handlers run ahead of the simulation, and so beyond the end of their process.
   std::erase_if(outside.fencing_tokens, [&](const auto& each) {
     return each.first.second == node->name && each.first.first > world_.now();
@@ -221,21 +266,67 @@ void deployment::supervise() {
       node.start();
     if (damage.recovering.contains(name)) check_recovered(node);
   }
-  world_.after(config().timing.election_timeout_min, [this, since = world_.now()] {
-    record_abandoned_hand_overs(since);
-    supervise();
-  });
+}
+
+void deployment::repeat(duration period, const std::function<void()>& f) {
+  if (world_.now() >= wakes_at_) f();
+  world_.after(std::max(period, wakes_at_ - world_.now()),
+               [this, period, f] { repeat(period, f); });
+}
+
+void deployment::pass_time(duration length) {
+  auto awake = world_.nodes();
+  std::erase_if(awake, [this](const auto& name) { return world_.node(name).paused(); });
+  note(fmt::format("{} s pass", length / 1s));
+  wakes_at_ = world_.now() + length;
+  for (const auto& name : awake) world_.node(name).pause();
+  world_.run_for(length);
+  for (const auto& name : awake) world_.node(name).resume();
 }
 
 // -- Damage
 
 /// Runs periodically, because the timeline keeps only its newest entries.
-void deployment::record_abandoned_hand_overs(duration since) {
+void deployment::record_reported_gaps() {
+  const auto since = std::exchange(gaps_read_until_, world_.now());
   const auto& entries = world_.timeline().entries();
-  for (auto each = entries.rbegin(); each != entries.rend() && each->time >= since; ++each)
-    for (const auto& service : config().services)
-      if (each->message.starts_with("hand_over_abandoned service=" + service.name + " "))
-        damage.abandoned_hand_overs.insert(service.name);
+  for (auto each = entries.rbegin(); each != entries.rend() && each->time >= since; ++each) {
+    const auto& text = each->message;
+    const auto word_after = [&](std::string_view label) {
+      const auto start = text.find(label) + label.size();
+      return text.substr(start, text.find(' ', start) - start);
+    };
+    // docs/operate/scaling.md: the cluster gives up the writes of a node that stays unreachable.
+    if (text.starts_with("hand_over_abandoned"))
+      excuses_.add(word_after("peer="), loss_cause::disk);
+    if (text.find("has lost its end") != text.npos || text.starts_with("data is damaged"))
+      for (const auto& file : damage.files[each->node])
+        if (file.path.ends_with(".log") && text.find(parent_of(file.path)) != text.npos)
+          excuses_.withdraw_unnoticed(each->node, file.path);
+    if (text.starts_with("child_restarts"))
+      for (const auto& file : damage.unread_files[each->node])
+        excuses_.add(each->node, loss_cause::disk, duration{}, file.path);
+    if (text.find("the loss journal may omit lost writes") != text.npos)
+      excuses_.add_journal_gap(word_after("records of "));
+  }
+}
+
+void deployment::record_losses_at_start(sim::node& host) {
+  const auto& name = host.name();
+  const auto boot_id = host.disk().boot_id();
+  const bool has_lost_power =
+      std::exchange(boot_ids_.try_emplace(name, boot_id).first->second, boot_id) != boot_id;
+  if (has_lost_power) excuses_.add(name, loss_cause::cache);
+  const auto unread = std::exchange(damage.unread_files[name], {});
+  for (const auto& each : unread) {
+    excuses_.add(name, loss_cause::disk, duration{}, each.path);
+    const auto service = each.path.substr(0, each.path.find('/'));
+    if (!may_hide_lost_entries(each, unread, has_lost_power || sync_interval_of(service) > 0s))
+      continue;
+    excuses_.add(name, loss_cause::unnoticed, duration{}, each.path);
+    damage.has_lost_commits = damage.has_hidden_rollback = true;
+  }
+  excuses_.on_start(name);
 }
 
 void deployment::check_recovered(sim::node& node) {
@@ -298,12 +389,64 @@ bool deployment::survives_loss_of(const std::string& name) {
          (added == nullptr || std::ranges::all_of(added->replicas, has_begun));
 }
 
-bool deployment::try_lose_disk(const std::string& name, duration length) {
+bool deployment::try_spend_disk(const std::string& name, duration length) {
   if (damage.recovering.size() > damage.recovering.count(name) || !survives_loss_of(name))
     return false;
   damage.recovering[name] = std::max(damage.recovering[name], world_.now() + length);
-  note(name + " loses its disk");
+  journals.read(world_.node(name));
+  excuses_.observe(*view());
   return damage.has_lost_disk = true;
+}
+
+bool deployment::try_lose_disk(const std::string& name, duration length) {
+  if (!try_spend_disk(name, length)) return false;
+  note(name + " loses its disk");
+  excuses_.add(name, loss_cause::disk, length);
+  return true;
+}
+
+void deployment::try_damage_file(const std::string& name, duration length,
+                                 sim::random_stream& random) {
+  if (!knows_peers(machines.at(name)) || !try_spend_disk(name, length)) return;
+  for (auto count = one_of<int>(random, {1, 1, 3, 6}); count > 0; --count) {
+    const auto damaged = sim::damage_random_file(world_.node(name).disk(), random);
+    if (!damaged) return;
+    note("on " + name + ", " + to_string(*damaged));
+    ++stats.damaged_files;
+    damage.files[name].push_back(*damaged);
+    damage.unread_files[name].push_back(*damaged);
+    // The damage to a log costs nothing until the replica restarts, but a journal loses each
+    // append.
+    if (damaged->path.find("/losses/") != std::string::npos)
+      excuses_.add(name, loss_cause::disk, std::nullopt, damaged->path);
+  }
+}
+
+void deployment::reset(const std::string& name) {
+  note("operator: empties the directory of " + name);
+  journals.read(world_.node(name));
+  excuses_.add(name, loss_cause::disk);
+  world_.node(name).restart_empty();
+}
+
+duration deployment::sync_interval_of(const std::string& service) const {
+  duration longest{};
+  for (const auto& each : versions_)
+    if (const auto* found = each.find_service(service))
+      longest = std::max<duration>(longest, found->sync_interval);
+  return longest;
+}
+
+default_levels deployment::weakest_levels(const std::string& service, duration time) const {
+  std::optional<default_levels> weakest;
+  for (const auto& each : processes_) {
+    if (each.replaced_at < time) continue;
+    const auto& own = *each.config->find_service(service);
+    if (!weakest) weakest = {own.acknowledge, own.reads};
+    weakest->acknowledge = std::min(weakest->acknowledge, own.acknowledge);
+    if (weakest->reads != own.reads) weakest->reads = {read_policy::kind::local};
+  }
+  return *weakest;
 }
 
 bool deployment::ever(const std::string& service,
@@ -314,14 +457,10 @@ bool deployment::ever(const std::string& service,
 }
 
 bool deployment::keeps_commits(const std::string& service) const {
-  const bool has_lost_caches = damage.has_lost_disk || damage.faults.contains(fault_kind::crash) ||
-                               damage.faults.contains(fault_kind::fail_syncs);
-  return !damage.has_lost_commits && !ever(service, [&](const service_config& each) {
-    return each.sync_interval > 0ms &&
-           (each.replication == replication_pattern::leader_follower
-                ? world_.coverage().count(coverage_point::majority_lost_power) > 0
-                : has_lost_caches);
-  });
+  const auto* found = config().find_service(service);
+  for (std::uint32_t i = 0; found != nullptr && i < found->partitions; ++i)
+    if (excuses_.may_lose({group_name(service, {i, found->partitions})})) return false;
+  return !damage.has_gaps_in_backup;
 }
 
 bool deployment::may_need_recovery() const {

@@ -8,10 +8,14 @@
 
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/message_checker.hpp"
+#include "runtime/simulation/faults/file_damage.hpp"
 #include "runtime/simulation/ports/sim_vip_manager.hpp"
 #include "tests/support/simulated_console.hpp"
 #include "tests/swarm/application.hpp"
+#include "tests/swarm/excuses.hpp"
+#include "tests/swarm/journal_reader.hpp"
 #include "tests/swarm/scenario.hpp"
+#include "tests/swarm/statistics.hpp"
 
 namespace understudy::swarm {
 
@@ -26,18 +30,30 @@ struct machine {
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
 };
 
-/// The events so far after which the documentation promises less.
+/// The events so far after which the documentation promises less. For the events that may lose
+/// writes, see excuses.hpp.
 struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
   bool has_grown_files = false;  ///< True once an operator has added nodes to the files.
   bool forgets_keys = false;     ///< See scenario::forgets_keys.
-  /// The services that have given up the writes of a node that was removed while unreachable
-  /// (docs/operate/scaling.md).
-  std::set<std::string> abandoned_hand_overs;
-  /// True after a forced recovery, or the rollback of a disk image that no peer may have noticed.
+  /// The nodes that have had a fault of their disk, which may crash an actor.
+  std::set<std::string> failing_disks;
+  /// By node: the files that were damaged, and those of them that no start has read yet.
+  std::map<std::string, std::vector<sim::file_damage>> files, unread_files;
+  /// The nodes that will return to a disk image without any peer noticing, and when. The value is
+  /// the time of the image.
+  std::map<std::pair<std::string, duration>, duration> hidden_rollbacks;
+  /// The time of the first forward jump of a wall clock, after which any timer may be due.
+  duration clock_ahead_since = duration::max();
+  /// The latest time at which a lasting fault has begun.
+  duration absent_since{};
+  /// True if the backup that was restored lacks messages that its cluster had lost.
+  bool has_gaps_in_backup = false;
+  /// True after a forced recovery, or a rollback of a disk that no peer may have noticed.
   bool has_lost_commits = false;
+  bool has_hidden_rollback = false;
   /// True if such a rollback has given an epoch two leaders, after which nothing is promised.
   bool has_repeated_vote = false;
   /// The nodes that have lost their disk, and have not been ready since. The value is the time
@@ -45,9 +61,13 @@ struct damage {
   std::map<std::string, duration> recovering;
 
   /// Returns true if a Raft group may have two histories (docs/operate/recovery.md).
-  bool may_have_forked() const {
-    return has_lost_commits && faults.contains(fault_kind::disk_rollback);
-  }
+  bool may_have_forked() const { return has_hidden_rollback; }
+};
+
+/// The levels that a request gets if it leaves them to the service.
+struct default_levels {
+  acknowledgement acknowledge;
+  read_policy reads;
 };
 
 class deployment {
@@ -72,10 +92,22 @@ class deployment {
   /// Returns true if the documented procedure for resetting a node allows `name` to lose its disk
   /// now, and records the loss, which may continue for `length`.
   bool try_lose_disk(const std::string& name, duration length = {});
+  /// Damages random files of `name` if that node may lose its disk. The damage counts as unnoticed
+  /// until the node's next start, which must come within `length`.
+  void try_damage_file(const std::string& name, duration length, sim::random_stream& random);
+  /// Starts `name` on an empty directory, as the operator does with a node that refuses its files.
+  void reset(const std::string& name);
+  /// Lets `length` pass at almost no cost, by pausing all nodes. To a node, that differs from an
+  /// idle time only in that all its timers are due at once.
+  void pass_time(duration length);
+  swarm::excuses& excused() { return excuses_; }
+  /// Returns the weakest levels of `service` in any process that has run since `time`.
+  default_levels weakest_levels(const std::string& service, duration time) const;
   /// Returns true if `holds` is true for the settings of `service` at any start of any node.
   bool ever(const std::string& service,
             const std::function<bool(const service_config&)>& holds) const;
-  /// Returns true if `service` must still have every write that a majority has acknowledged.
+  /// Returns true if each group of `service` must have every write that a majority has
+  /// acknowledged.
   bool keeps_commits(const std::string& service) const;
   /// Returns true if the damage so far is documented to need `recover`.
   bool may_need_recovery() const;
@@ -90,9 +122,18 @@ class deployment {
   std::map<std::string, machine> machines;
   swarm::damage damage;
   outside_world outside;
+  journal_reader journals;
+  statistics stats;
   vip_tracker addresses;
 
  private:
+  /// The last start of a node, or an earlier one.
+  struct process {
+    std::string node;
+    const cluster_config* config;
+    duration replaced_at = duration::max();
+  };
+
   caf::actor boot(caf::actor_system& system, const node_ptr& node);
   result<cluster_config> configure(const node_context& node, const cluster_config& listed,
                                    const config_schema& schema);
@@ -100,17 +141,28 @@ class deployment {
   bool survives_loss_of(const std::string& name);
   void add_checks();
   std::optional<std::string> check_replica(sim::node& host, const inspectable& replica);
+  /// Calls `f` now and then every `period`, except in pass_time().
+  void repeat(duration period, const std::function<void()>& f);
   void supervise();
-  void record_abandoned_hand_overs(duration since);
+  bool try_spend_disk(const std::string& name, duration length);
+  void record_losses_at_start(sim::node& host);
+  void record_reported_gaps();
+  duration sync_interval_of(const std::string& service) const;
   void check_recovered(sim::node& node);
 
   bool has_tight_limits_;
+  bool has_restless_clocks_;
   std::deque<cluster_config> versions_;
+  std::vector<process> processes_;
+  std::map<std::string, std::uint64_t> boot_ids_;  ///< By node, at its last start.
+  duration wakes_at_{};
+  duration gaps_read_until_{};
   cluster_invariants invariants_;
   /// By group, epoch and Raft leader: the start count of the process that has won the epoch.
   std::map<std::tuple<std::string, epoch, std::string>, std::uint64_t> leader_starts_;
   message_checker messages_;
   simulation world_;
+  swarm::excuses excuses_;
   elastic_operator views_;
   simulated_console console_;
   std::map<std::string, std::unique_ptr<simulated_client>> clients_;

@@ -400,5 +400,49 @@ TEST(Findings, AnEmptyNodeStartsNoSecondMetadataGroup) {
   expect_no_finding(plan, 6);
 }
 
+/// Returns a plan in which a leader of several is away for hours, while the logs are compacted.
+scenario plan_with_absence(const std::string& service, const std::string& work, fault_kind kind) {
+  auto plan = plan_for("abc", {{"service." + service, {{"replication", "'leader-leader'"}}},
+                               {"cluster", {{"profile", "'lan'"}}},
+                               {"log", {{"snapshot_bytes", "65536"}, {"retain_bytes", "0"}}}});
+  plan.file.shared["log"]["segment_bytes"] = "65536";
+  plan.work = {work};
+  plan.requests = 40;
+  plan.faults = {{1500ms, lasting, kind, {"a"}}};
+  plan.absence = {.length = std::chrono::minutes{90}};
+  return plan;
+}
+
+TEST(Findings, ARenewedKeyOutlivesTheAbsenceOfALeader) {
+  for (const auto kind : {fault_kind::stop, fault_kind::pause, fault_kind::partition}) {
+    auto plan = plan_with_absence("kv", "renewals", kind);
+    for (const auto delay : {0s, 3s}) {
+      plan.absence->link_delay = delay;
+      expect_no_finding(plan, 1);
+    }
+  }
+}
+
+TEST(Findings, ALeaderThatReturnsFiresNoCancelledTimer) {
+  for (const auto kind : {fault_kind::stop, fault_kind::pause}) {
+    auto plan = plan_with_absence("shop", "reminders", kind);
+    for (const auto delay : {0s, 3s}) {
+      plan.absence->link_delay = delay;
+      expect_no_finding(plan, 1);
+    }
+  }
+}
+
+// Node b misses writes. Node c, whose files are damaged, then meets b before a returns.
+TEST(Findings, ALogThatHasLostItsEndElectsNoLeader) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.work = {"kv_tallies"};
+  plan.faults = {{100ms, 2200ms, fault_kind::stop, {"b"}},
+                 {2s, 1s, fault_kind::stop, {"a"}},
+                 {2s, 200ms, fault_kind::stop, {"c"}},
+                 {2100ms, 50ms, fault_kind::damage_file, {"c"}}};
+  expect_no_finding(plan, 12);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

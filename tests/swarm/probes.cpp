@@ -1,5 +1,6 @@
 #include "tests/swarm/probes.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/memory_account.hpp"
@@ -30,10 +31,14 @@ std::string key_in_partition(std::uint32_t index, std::uint32_t count) {
     if (auto key = "probe" + std::to_string(i); partition_of(key, count) == index) return key;
 }
 
-std::deque<probe_result> probe_all(deployment& cluster) {
+/// Sends a request with `options` through each of `nodes` to each group for which `is_wanted`
+/// holds.
+std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
+                                      const std::function<bool(const std::string&)>& is_wanted,
+                                      const submit_options& options) {
   const auto results = std::make_shared<std::deque<probe_result>>();
   const auto pending = std::make_shared<int>(0);
-  for (const auto& node : cluster.reachable()) {
+  for (const auto& node : nodes) {
     auto& client = cluster.client(node);
     const auto add = [&](const std::string& group, const auto& call) {
       ++*pending;
@@ -48,20 +53,27 @@ std::deque<probe_result> probe_all(deployment& cluster) {
       for (std::uint32_t i = 0; i < service.partitions; ++i) {
         const auto key = key_in_partition(i, service.partitions);
         const auto group = group_name(service.name, {i, service.partitions});
-        if (service.name == "kv") add(group, call_kv(client, {"INCR", key}));
+        if (!is_wanted(group)) continue;
+        if (service.name == "kv") add(group, call_kv(client, {"INCR", key}, options));
         if (service.name == "shop")
-          add(group, client.call<Add>(ref<tally>{key}, [](auto out) { out.setAmount(1); }));
+          add(group, client.call<Add>(
+                         ref<tally>{key}, [](auto out) { out.setAmount(1); }, options));
         if (service.name == "depot")
-          add(group, client.call<Deliver>(ref<inbox>{key}, [&](auto out) {
-            out.setMark(cluster.world().random().next());
-          }));
+          add(group, client.call<Deliver>(
+                         ref<inbox>{key},
+                         [&](auto out) { out.setMark(cluster.world().random().next()); }, options));
         if (service.name == "echo") add(group, client.call<Repeatable, Total>(service_ref{"echo"}));
       }
-    if (cluster.config().find_singleton("desk")) add("desk", client.call<Once>(ref<desk>{}));
+    if (cluster.config().find_singleton("desk") && is_wanted("desk"))
+      add("desk", client.call<Once>(ref<desk>{}));
   }
   (void)cluster.world().run_until([&] { return *pending == 0; },
                                   5 * cluster.config().timing.request_timeout);
   return *results;
+}
+
+std::deque<probe_result> probe_all(deployment& cluster) {
+  return probe_groups(cluster, cluster.reachable(), [](const auto&) { return true; }, {});
 }
 
 /// Probes a second time if a request fails. One failure on a lossy link rules out the verdict
@@ -250,6 +262,46 @@ std::string find_failing_request(deployment& cluster) {
     if (!each.error.empty()) return each.describe();
   if (cluster.addresses.holders().size() > 1) return "several nodes hold the virtual address";
   return lacks_address(cluster) ? "no node holds the virtual address" : "";
+}
+
+std::string find_unserved_group(deployment& cluster, names nodes,
+                                const std::set<std::string>& groups) {
+  std::erase_if(nodes, [&, reachable = cluster.reachable()](const auto& each) {
+    return std::ranges::count(reachable, each) == 0 || cluster.damage.recovering.contains(each);
+  });
+  for (const auto& each : probe_groups(
+           cluster, nodes, [&](const auto& group) { return groups.contains(group); },
+           {.acknowledge = acknowledgement::quorum, .reads = {read_policy::kind::linearizable}}))
+    if (!each.error.empty() && !each.error.starts_with(frozen_cluster_reason))
+      return each.describe();
+  return {};
+}
+
+void fill_logs(deployment& cluster) {
+  constexpr int writes = 8;
+  constexpr std::uint32_t partitions_max = 6;
+  const std::string filler(40'000, 'x');
+  const submit_options options{.acknowledge = acknowledgement::async,
+                               .reads = {read_policy::kind::local}};
+  for (int i = 0; i < writes && !cluster.reachable().empty(); ++i) {
+    auto& client = cluster.client(one_of(cluster.world().random(), cluster.reachable()));
+    for (const auto& service : cluster.config().services)
+      for (std::uint32_t index = 0; index < std::min(service.partitions, partitions_max); ++index) {
+        const auto key = key_in_partition(index, service.partitions);
+        const bool is_leaderless = service.replication == replication_pattern::leaderless;
+        const auto chosen =
+            is_leaderless ? options : submit_options{.acknowledge = options.acknowledge};
+        if (service.name == "kv")
+          (void)call_kv(client, {"SET", "{" + key + "}filler", filler}, chosen);
+        // The log has the bytes of an asynchronous request, for the loss journal.
+        const auto fill = [&](Add::Builder out) {
+          out.setAmount(1);
+          out.initJob().setPadding(data_of(filler));
+        };
+        if (service.name == "shop") (void)client.call<Add>(ref<tally>{key}, fill, chosen);
+      }
+    cluster.world().run_for(cluster.config().timing.election_timeout_min);
+  }
 }
 
 std::string find_broken_replica(deployment& cluster) {

@@ -9,6 +9,11 @@ namespace understudy::swarm {
 
 /// Writes to every partition, and calls every unreplicated part, through every member.
 std::string find_failing_request(deployment& cluster);
+/// Writes to each of `groups` through each of `nodes`, at the level `quorum`.
+std::string find_unserved_group(deployment& cluster, names nodes,
+                                const std::set<std::string>& groups);
+/// Writes enough to the first partitions of each service to make them compact a short log.
+void fill_logs(deployment& cluster);
 /// Looks for an assigned replica that does not run, is no member, or differs from its peers.
 std::string find_broken_replica(deployment& cluster);
 /// Looks for messages, timers and effects that wait.

@@ -11,6 +11,12 @@ namespace {
 /// The simulator's generator draws durations for the profile `local`.
 constexpr duration length_with_local_profile = 6s;
 
+names nodes_of(const scenario& plan) {
+  names nodes;
+  for (const auto& each : plan.file.nodes) nodes.push_back(each.first);
+  return nodes;
+}
+
 void draw_faults(scenario& plan, choices& draw) {
   auto random = draw.stream("faults");
   generator_options recipe{
@@ -25,15 +31,14 @@ void draw_faults(scenario& plan, choices& draw) {
   for (const auto& each : all_fault_kinds()) {
     if (each.kind == fault_kind::slow_links || each.kind == fault_kind::lossy_links)
       recipe.weights[each.kind] = draw.on(to_string(each.kind), share) ? 1 : 0;
-    else if (each.kind != fault_kind::slow_handlers)
+    else if (each.kind != fault_kind::slow_handlers && each.kind != fault_kind::damage_file)
       recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
                                           !changes_nodes(each.kind) &&
                                           each.kind != fault_kind::upgrade
                                       ? std::max(each.weight, 1u)
                                       : 0;
   }
-  names nodes;
-  for (const auto& each : plan.file.nodes) nodes.push_back(each.first);
+  const auto nodes = nodes_of(plan);
   auto drawn = make_fault_plan(random.next(), nodes, recipe).faults;
   const auto lasting_count = draw.pick("lasting", 0u, {1, 1, 2}, 0.3);
   const auto percent = 100 * plan.length / length_with_local_profile;
@@ -44,6 +49,44 @@ void draw_faults(scenario& plan, choices& draw) {
     if (drawn[i].kind == fault_kind::crash && draw.on("blackouts", 0.4)) drawn[i].nodes = nodes;
     if (draw.on(fmt::format("f{}", i), 1)) plan.faults.push_back(drawn[i]);
   }
+}
+
+/// Files are often damaged in an outage, in which the machines go down and return one by one.
+void draw_damaged_files(scenario& plan, choices& draw) {
+  auto random = draw.stream("damaged_files");
+  const auto nodes = nodes_of(plan);
+  for (auto count = random.between(1, 2); count > 0; --count) {
+    const auto at = random.between(0s, plan.length);
+    const auto lasts = random.bernoulli(0.1) ? lasting : random.between(1ms, plan.length / 8);
+    std::vector<fault> drawn{{at, lasts, fault_kind::damage_file, {one_of(random, nodes)}}};
+    const auto outage =
+        one_of<fault_kind>(random, {fault_kind::kill, fault_kind::stop, fault_kind::crash});
+    for (const auto& name : nodes) {
+      const auto from = random.between(std::max(at - plan.length / 4, duration{}), at);
+      drawn.push_back({from, at - from + random.between(1ms, plan.length / 2), outage, {name}});
+    }
+    if (!draw.on(fmt::format("d{}", count), 1)) continue;
+    if (!draw.on(fmt::format("d{}.outage", count))) drawn.resize(1);
+    plan.faults.insert(plan.faults.end(), drawn.begin(), drawn.end());
+  }
+}
+
+void draw_absence(scenario& plan, const cluster_config& config, choices& draw) {
+  using enum fault_kind;
+  using std::chrono::minutes;
+  auto random = draw.stream("absence");
+  // A second cluster would be simulated for all those hours, and a drift would add up to minutes.
+  for (auto& each : plan.faults)
+    if (each.kind == foreign_cluster || each.kind == clock_drift)
+      each.lasts = std::min(each.lasts, plan.length / 4);
+  plan.faults.push_back({random.between(plan.length / 10, plan.length / 2),
+                         lasting,
+                         one_of<fault_kind>(random, {stop, kill, crash, pause, partition}),
+                         {one_of(random, nodes_of(plan))}});
+  plan.absence = {one_of<duration>(random, {minutes{30}, minutes{90}, minutes{300}}),
+                  draw.pick<duration>("late_links", {}, {1s, 3s}, 0.4)};
+  for (const auto& each : workload::kinds(config, /*spans_absence=*/true))
+    if (draw.on(each, 0.9)) plan.work.push_back(each);
 }
 
 void draw_commands(scenario& plan, choices& draw) {
@@ -123,6 +166,11 @@ scenario draw_scenario(choices& draw) {
   plan.load = draw.pick("load", 0.0, {0.1, 0.3, 1.0, 3.0});
   plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
   if (draw.on("faults", 0.8)) draw_faults(plan, draw);
+  if (draw.on("damaged_files", 0.3)) draw_damaged_files(plan, draw);
+  if (draw.on("absence", 0.25)) draw_absence(plan, config, draw);
+  // The minority may have the only news for a node that returns, which excuses a late timer.
+  plan.heals_majority_first = draw.on("majority_first", plan.absence ? 0.3 : 1);
+  plan.has_restless_clocks = draw.on("restless_clocks");
   if (draw.on("commands", 0.65)) draw_commands(plan, draw);
   if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
   plan.backups_freeze = draw.on("freeze", 0.6);
@@ -152,8 +200,13 @@ std::string to_string(const scenario& plan) {
                       plan.forgets_keys ? ", few idempotency keys" : "",
                       plan.starts_early ? ", early start" : "");
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
+  if (plan.has_restless_clocks) text += "the clocks advance with each reading\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
+  if (plan.absence)
+    text += fmt::format("then {} s pass, and links come up {} ms late\n", plan.absence->length / 1s,
+                        plan.absence->link_delay / 1ms);
+  if (plan.heals_majority_first) text += "only a majority is healed at first\n";
   for (const auto& each : plan.commands)
     text += fmt::format("at {:.3f} s: operator {}\n", each.at / 1.0s, each.name);
   if (std::ranges::count(plan.commands, "backup", &planned_command::name) > 0)

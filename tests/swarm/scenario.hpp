@@ -25,6 +25,13 @@ struct planned_command {
   std::uint64_t seed;  ///< Decides the arguments, which depend on the cluster of that moment.
 };
 
+/// Lets minutes or hours pass after the storm, while the lasting faults are in force.
+struct long_absence {
+  duration length{};
+  /// How long the links of each node that was down or paused stay cut after its return.
+  duration link_delay{};
+};
+
 struct scenario {
   std::uint64_t seed = 0;
   cluster_file file;
@@ -38,6 +45,8 @@ struct scenario {
   bool has_scarce_log_memory = false;
   /// True if faults and commands do not wait until the new cluster is healthy.
   bool starts_early = false;
+  /// True if each node's clock advances with each reading, as a real clock does.
+  bool has_restless_clocks = false;
   /// The usual delay of a frame, and the slowdown of each node's disk. Both widen the windows for a
   /// fault.
   duration distance{};
@@ -56,6 +65,9 @@ struct scenario {
   int burst = 1;  ///< The number of requests that arrive at once.
 
   std::vector<fault> faults;
+  std::optional<long_absence> absence;
+  /// True if only a majority is healed at first. Has no effect without faults.
+  bool heals_majority_first = false;
   std::vector<planned_command> commands;
   /// True if each backup freezes the cluster for a moment, and so holds one state of all services.
   bool backups_freeze = false;

@@ -3,7 +3,7 @@
 //   UNDERSTUDY_SEED           runs only this seed, or starts there if a time or a count is given
 //   UNDERSTUDY_SEEDS          the number of seeds
 //   UNDERSTUDY_ONLY           the switches that may be on, with commas between them
-//   UNDERSTUDY_WITH           skips the seeds in which this switch is off
+//   UNDERSTUDY_WITH           skips the seeds in which any of these switches is off
 //   UNDERSTUDY_SHRINK_RUNS    the most runs for shrinking a plan
 //   UNDERSTUDY_FINDINGS       the number of findings after which the sweep stops
 //   UNDERSTUDY_DEBUG_LOGS     adds the nodes' debug records to the timeline
@@ -41,6 +41,7 @@ trial_result run_isolated(const scenario& plan) {
       setrlimit(RLIMIT_CPU, &limit);
       const auto result = run_trial(plan);
       std::fwrite(&result.coverage, sizeof result.coverage, 1, file.get());
+      std::fwrite(&result.stats, sizeof result.stats, 1, file.get());
       fmt::print(file.get(), "{}\f{}", result.finding, result.timeline);
       _exit(std::fflush(file.get()));
     }();
@@ -48,7 +49,8 @@ trial_result run_isolated(const scenario& plan) {
   waitpid(child, &status, 0);
   std::rewind(file.get());
   trial_result result;
-  if (status != 0 || std::fread(&result.coverage, sizeof result.coverage, 1, file.get()) != 1) {
+  if (status != 0 || std::fread(&result.coverage, sizeof result.coverage, 1, file.get()) != 1 ||
+      std::fread(&result.stats, sizeof result.stats, 1, file.get()) != 1) {
     result.finding = fmt::format(
         "crash: {}", WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "the process has exited");
     return result;
@@ -88,8 +90,8 @@ std::string shrink_and_report(const choices& failed, trial_result result) {
   return report + "timeline: " + path;
 }
 
-std::optional<names> switches_from_environment() {
-  const auto* text = std::getenv("UNDERSTUDY_ONLY");
+std::optional<names> switches_in(const char* variable) {
+  const auto* text = std::getenv(variable);
   if (text == nullptr || *text == '\0') return std::nullopt;
   names only;
   std::istringstream list{text};
@@ -103,6 +105,23 @@ names unreached_marks(const coverage_counts& reached) {
     if (const auto mark = static_cast<coverage_point>(i); reached.count(mark) == 0)
       marks.push_back(to_string(mark));
   return marks;
+}
+
+double percent(std::uint64_t part, std::uint64_t whole) {
+  return whole == 0 ? 0 : 100.0 * static_cast<double>(part) / static_cast<double>(whole);
+}
+
+void print_statistics(const statistics& total, std::uint64_t runs) {
+  const auto [present, overwritten, journaled] = total.checked_writes;
+  fmt::print("{} faults, {} damaged files\nshare of the runs in which a check was in force:\n",
+             total.faults, total.damaged_files);
+  for (std::size_t i = 0; i < check_names.size(); ++i)
+    fmt::print("  {:3.0f} %  {}\n", percent(total.runs_with[i], runs), check_names[i]);
+  fmt::print(
+      "{:.1f} % of {} acknowledged writes were checked as present ({}), overwritten ({}) or "
+      "journaled ({})\n",
+      percent(present + overwritten + journaled, total.acknowledged_writes),
+      total.acknowledged_writes, present, overwritten, journaled);
 }
 
 TEST(Swarm, FindsNothing) {
@@ -120,18 +139,22 @@ TEST(Swarm, FindsNothing) {
     return static_cast<std::uint64_t>((std::chrono::steady_clock::now() - started_at) / 1s);
   };
   coverage_counts reached;
-  const auto* wanted = std::getenv("UNDERSTUDY_WITH");
+  statistics total;
+  const auto wanted = switches_in("UNDERSTUDY_WITH").value_or(names{});
   std::uint64_t runs = 0, skipped = 0, findings = 0;
   for (; runs < count && findings < findings_max && elapsed() < seconds.value_or(UINT64_MAX);
        ++runs) {
-    choices draw{first + runs, switches_from_environment()};
+    choices draw{first + runs, switches_in("UNDERSTUDY_ONLY")};
     const auto plan = draw_scenario(draw);
-    if (wanted != nullptr && std::ranges::count(draw.switched_on(), wanted) == 0) {
+    if (std::ranges::any_of(wanted, [&](const auto& each) {
+          return std::ranges::count(draw.switched_on(), each) == 0;
+        })) {
       ++skipped;
       continue;
     }
     auto result = run_isolated(plan);
     reached += result.coverage;
+    total += result.stats;
     if (result.finding.empty()) continue;
     ++findings;
     ADD_FAILURE() << shrink_and_report(draw, std::move(result));
@@ -143,6 +166,7 @@ TEST(Swarm, FindsNothing) {
       "{}\n",
       runs - skipped, first, used.ru_utime.tv_sec + used.ru_stime.tv_sec, findings,
       fmt::join(unreached_marks(reached), " "));
+  print_statistics(total, runs - skipped);
 }
 
 }  // namespace

@@ -33,9 +33,20 @@ bool is_raft(const tally_promises& promised) {
   return promised.pattern == replication_pattern::leader_follower;
 }
 
-bool is_durable(const tally_operation& op, const tally_promises& promised) {
-  return op.outcome == outcome_kind::done && promised.keeps_commits &&
-         (op.acknowledge != acknowledgement::async || promised.keeps_async_writes);
+/// The digits of the writes that a request may miss although they have got that far.
+struct missable_writes {
+  std::int64_t at_one_replica = 0;
+  std::int64_t at_quorum = 0;
+
+  std::int64_t at(acknowledgement level) const {
+    return level == acknowledgement::async ? at_one_replica : at_quorum;
+  }
+};
+
+/// Returns false if `op` may have seen writes that a change of the leader undoes.
+bool has_lasting_result(const tally_operation& op, const tally_promises& promised) {
+  return op.outcome == outcome_kind::done &&
+         (op.acknowledge != acknowledgement::async || !is_raft(promised));
 }
 
 /// Returns true if `op` has asked a majority, and has seen only what a majority stores.
@@ -61,20 +72,22 @@ bool must_see(const tally_operation& reader, const tally_operation& write,
 
 /// Returns the rule that `second` breaks in view of `first`, or null. Both are done.
 const char* find_anomaly(const tally_operation& first, const tally_operation& second,
-                         const tally_promises& promised) {
-  if (!is_durable(first, promised)) return nullptr;
+                         const tally_promises& promised, const missable_writes& missable) {
+  if (!has_lasting_result(first, promised)) return nullptr;
   if (first.digit && executions_in(second.value, *first.digit) == 0 &&
+      executions_in(missable.at(first.acknowledge), *first.digit) == 0 &&
       must_see(second, first, promised))
     return "a request has missed an acknowledged write";
-  if (second.follows == &first && !includes(second.value, first.value) &&
-      (is_raft(promised) || promised.keeps_async_writes))
+  const auto seen_by_session = is_raft(promised) ? missable.at_quorum : missable.at_one_replica;
+  if (second.follows == &first && !includes(second.value | seen_by_session, first.value))
     return "a session has gone back";
   if (!reads_quorum(first, promised) || !reads_quorum(second, promised) ||
-      includes(second.value, first.value))
+      includes(second.value | missable.at_quorum, first.value))
     return nullptr;
   if (first.completed_at < second.invoked_at) return "a value has gone back";
-  return is_raft(promised) && !includes(first.value, second.value) ? "two values have no order"
-                                                                   : nullptr;
+  return is_raft(promised) && !includes(first.value | missable.at_quorum, second.value)
+             ? "two values have no order"
+             : nullptr;
 }
 
 }  // namespace
@@ -125,7 +138,33 @@ std::string tally_history::check_executions(const tally_operation& reader,
   return {};
 }
 
+/// A retry may get the reply of the first attempt, and an attempt without an outcome may be
+/// executed at any later time.
+write_span tally_history::span_of(const tally_operation& write,
+                                  const tally_promises& promised) const {
+  return {promised.group,
+          std::ranges::find(operations_, write.digit, &tally_operation::digit)->invoked_at,
+          write.outcome == outcome_kind::done ? write.completed_at : duration::max(),
+          write.acknowledge, is_retried(write) ? std::string{} : write.node};
+}
+
+std::int64_t tally_history::missable_digits(acknowledgement level,
+                                            const tally_promises& promised) const {
+  std::int64_t digits = 0;
+  for (const auto& each : operations_) {
+    if (!each.digit || each.outcome == outcome_kind::rejected) continue;
+    auto span = span_of(each, promised);
+    // Such a write may reach a quorum long after its reply.
+    if (span.level == acknowledgement::async && is_raft(promised)) span.until = duration::max();
+    span.level = level;
+    if (promised.excused->may_miss(span)) digits |= amount_of(*each.digit);
+  }
+  return digits;
+}
+
 std::string tally_history::check(const tally_promises& promised) const {
+  const missable_writes missable{missable_digits(acknowledgement::async, promised),
+                                 missable_digits(acknowledgement::quorum, promised)};
   for (const auto& second : operations_) {
     if (second.outcome != outcome_kind::done) continue;
     if (auto violation = check_executions(second, promised); !violation.empty()) return violation;
@@ -133,23 +172,57 @@ std::string tally_history::check(const tally_promises& promised) const {
       return "a write has got the reply of another request" + describe(second);
     if (is_retried(second)) continue;  // The reply may be that of an earlier attempt.
     for (const auto& first : operations_)
-      if (const auto* rule = find_anomaly(first, second, promised))
+      if (const auto* rule = find_anomaly(first, second, promised, missable))
         return rule + describe(first) + describe(second);
   }
   return {};
 }
 
-std::string tally_history::check_final(std::int64_t value, duration time,
-                                       const tally_promises& promised) const {
-  const tally_operation last{.node = "the end", .digit = {}, .invoked_at = time, .value = value};
-  for (const auto& each : operations_) {
-    if (!is_durable(each, promised) || each.completed_at >= time) continue;
-    if (each.digit && executions_in(value, *each.digit) == 0)
-      return "an acknowledged write is lost" + describe(each) + describe(last);
-    if ((is_raft(promised) || reads_quorum(each, promised)) && !includes(value, each.value))
+write_fate tally_history::fate_of(const tally_operation& write, std::int64_t value,
+                                  const tally_promises& promised) const {
+  const bool needs_journal = is_raft(promised) && write.acknowledge == acknowledgement::async;
+  if (promised.excused->may_lose(span_of(write, promised)) ||
+      (needs_journal && promised.has_dropped_losses))
+    return write_fate::excused;
+  if (executions_in(value, *write.digit) > 0) return write_fate::present;
+  return needs_journal && promised.is_journaled(write.request) ? write_fate::journaled
+                                                               : write_fate::lost;
+}
+
+std::string tally_history::check_values_read(const tally_operation& last,
+                                             const tally_promises& promised) const {
+  const auto missable = missable_digits(acknowledgement::quorum, promised);
+  for (const auto& each : operations_)
+    if (has_lasting_result(each, promised) && each.completed_at < last.invoked_at &&
+        (is_raft(promised) || reads_quorum(each, promised)) &&
+        !includes(last.value | missable, each.value))
       return "a write that was read is lost" + describe(each) + describe(last);
-  }
   return check_executions(last, promised);
+}
+
+std::string tally_history::check_final(std::int64_t value, const tally_promises& promised,
+                                       statistics& stats) const {
+  const tally_operation last{
+      .node = "the end", .digit = {}, .invoked_at = duration::max(), .value = value};
+  for (const auto& each : operations_) {
+    if (!each.digit || each.outcome != outcome_kind::done) continue;
+    const auto fate = fate_of(each, value, promised);
+    if (fate == write_fate::lost)
+      return "an acknowledged write is lost" + describe(each) + describe(last);
+    stats.count(fate);
+  }
+  return check_values_read(last, promised);
+}
+
+std::string tally_history::check_backup(std::int64_t value, duration time,
+                                        const tally_promises& promised) const {
+  const tally_operation last{.node = "the end", .digit = {}, .invoked_at = time, .value = value};
+  for (const auto& each : operations_)
+    if (each.digit && each.outcome == outcome_kind::done && each.completed_at < time &&
+        each.acknowledge != acknowledgement::async &&
+        fate_of(each, value, promised) == write_fate::lost)
+      return "an acknowledged write is lost" + describe(each) + describe(last);
+  return check_values_read(last, promised);
 }
 
 }  // namespace understudy::swarm

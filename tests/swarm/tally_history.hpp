@@ -10,6 +10,8 @@
 #include "runtime/service/acknowledgement.hpp"
 #include "runtime/service/outcome.hpp"
 #include "runtime/service/read_policy.hpp"
+#include "tests/swarm/excuses.hpp"
+#include "tests/swarm/statistics.hpp"
 
 #include <deque>
 #include <optional>
@@ -32,16 +34,19 @@ struct tally_operation {
   log_index index = {};
   std::string session_token = {};
   std::string error = {};
+  std::string request = {};  ///< As journal_reader::lists() expects it.
 };
 
-/// What a service still promises after the faults of a run.
+/// What a partition still promises after the faults of a run.
 struct tally_promises {
   replication_pattern pattern = replication_pattern::leader_follower;
-  bool keeps_commits = true;
-  bool keeps_async_writes = true;
-  bool has_fresh_reads = true;  ///< False if the clocks have drifted more than a lease allows.
-  bool keeps_keys = true;       ///< False if an idempotency key may be forgotten before its retry.
-  bool has_true_ages = true;    ///< False if a retry may be older than it states.
+  std::string group;
+  const excuses* excused = nullptr;
+  std::function<bool(const std::string& request)> is_journaled = {};
+  bool has_dropped_losses = false;  ///< True if a loss journal has overflowed.
+  bool has_fresh_reads = true;      ///< False if the clocks have drifted more than a lease allows.
+  bool keeps_keys = true;     ///< False if an idempotency key may be forgotten before its retry.
+  bool has_true_ages = true;  ///< False if a retry may be older than it states.
 };
 
 class tally_history {
@@ -60,10 +65,18 @@ class tally_history {
 
   /// Returns the first violation among the operations, or an empty string.
   std::string check(const tally_promises& promised) const;
-  /// Checks a `value` that must have all writes that were acknowledged before `time`.
-  std::string check_final(std::int64_t value, duration time, const tally_promises& promised) const;
+  /// Checks the counter's last `value`, and adds the fate of each acknowledged write to `stats`.
+  std::string check_final(std::int64_t value, const tally_promises& promised,
+                          statistics& stats) const;
+  /// Checks the `value` in a backup that has started at `time`.
+  std::string check_backup(std::int64_t value, duration time, const tally_promises& promised) const;
 
  private:
+  write_span span_of(const tally_operation& write, const tally_promises& promised) const;
+  std::int64_t missable_digits(acknowledgement level, const tally_promises& promised) const;
+  write_fate fate_of(const tally_operation& write, std::int64_t value,
+                     const tally_promises& promised) const;
+  std::string check_values_read(const tally_operation& last, const tally_promises& promised) const;
   std::string check_executions(const tally_operation& reader, const tally_promises& promised) const;
   bool is_deduplicated(int digit, const tally_promises& promised) const;
   bool is_retried(const tally_operation& write) const;

@@ -3,6 +3,7 @@
 #include "runtime/node/memory_account.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
+#include "tests/swarm/majority.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/slow_nodes.hpp"
 
@@ -95,16 +96,27 @@ class trial {
       forbid_slow_nodes();
     run_storm();
     if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0) check_truth();
+    if (plan_.absence) run_absence();
+    if (plan_.heals_majority_first && !plan_.faults.empty()) run_majority();
     heal();
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     check_truth();
     check_safety();
     require("memory", find_overdraft(cluster_, timeout_of(cluster_)));
+    if (cluster_.config().find_service("kv")) cluster_.stats.mark(check::memory);
     check_leftovers();
+    cluster_.stats.mark(check::end);
     if (admin_.last_backup()) check_restore(*admin_.last_backup());
   }
 
   simulation& world() { return cluster_.world(); }
+  statistics stats() const {
+    auto counted = cluster_.stats;
+    if (!cluster_.damage.has_repeated_vote) return counted;
+    counted.runs_with = {};  // See is_void().
+    counted.checked_writes = {};
+    return counted;
+  }
   /// Returns true if an undetectable disk rollback has forked the history, after which nothing is
   /// promised. In the metadata group, a fork shows as two cluster views with the same version. If
   /// the image is from a time when its node was the only voter, that node leads a group of its own.
@@ -151,6 +163,7 @@ class trial {
       await_outcomes();
     }
     require("outcomes", record_.first_unknown);
+    if (!plan_.work.empty()) cluster_.stats.mark(check::outcomes);
   }
 
   void run_slow_leader() {
@@ -200,6 +213,39 @@ class trial {
       await_outcomes();
       require("outcomes", record_.first_unknown);
     }
+  }
+
+  void run_absence() {
+    fill_logs(cluster_);
+    // A client's second request may still be due, and must not renew a key that has expired.
+    world().run_for(plan_.length / 4);
+    cluster_.pass_time(plan_.absence->length);
+    world().run_for(plan_.length / 2);
+  }
+
+  void run_majority() {
+    end_faults();
+    auto random = choices{plan_.seed}.stream("majority");
+    const auto core = fail_minority(cluster_, random);
+    if (groups_served_by(cluster_, core).empty() || core.size() == cluster_.members().size())
+      return world().run_for(4 * cluster_.config().timing.election_timeout_min);
+    cluster_.stats.mark(check::majority);
+    // A move that is under way may take a partition's majority out of the core.
+    require_soon(
+        cluster_, "majority",
+        [&] { return find_unserved_group(cluster_, core, groups_served_by(cluster_, core)); },
+        timeout_of(cluster_) + backlog() + copy_time());
+  }
+
+  /// Returns true if running nodes may have been unable to exchange entries after the absence.
+  bool was_partitioned() const {
+    using enum fault_kind;
+    constexpr std::array absences{stop, kill, crash, pause};
+    return plan_.heals_majority_first ||
+           std::ranges::count(plan_.faults, lasting, &fault::lasts) > 1 ||
+           std::ranges::any_of(plan_.faults, [&](const fault& each) {
+             return each.lasts == lasting && std::ranges::count(absences, each.kind) == 0;
+           });
   }
 
   /// Returns the node that a fault of the plan hits, which may have joined since.
@@ -278,7 +324,6 @@ class trial {
   void inject(fault next) {
     sim::random_stream random{static_cast<std::uint64_t>(std::exchange(next.at, {}).count())};
     for (auto& each : next.nodes) each = resolve(each, random);
-    auto& damage = cluster_.damage;
     // A node that gets the files of the other kind of node asks the operator to empty its
     // directory.
     if (next.kind == fault_kind::clone && (is_witness(next.nodes[0]) || is_witness(next.nodes[1])))
@@ -289,16 +334,60 @@ class trial {
       next.nodes.resize(1);
       if (!cluster_.try_lose_disk(next.nodes[0], next.lasts)) return;
     }
-    damage.has_lost_commits |= next.kind == fault_kind::disk_rollback && !detects_rollbacks();
+    record_fault(next);
+    if (next.kind != fault_kind::damage_file) return (void)world().play({{next}});
+    auto damages = choices{plan_.seed}.stream(fmt::format("damage {}", random.next()));
+    cluster_.try_damage_file(next.nodes[0], next.lasts + 1ms, damages);
+    world().after(next.lasts, [this, name = next.nodes[0]] { read_damaged_files(name); });
+  }
+
+  /// Damage that no start has read could meet the loss of another disk.
+  void read_damaged_files(const std::string& name) {
+    if (cluster_.damage.unread_files[name].empty() || !world().node(name).running()) return;
+    world().node(name).kill();
+    world().node(name).start();
+  }
+
+  void record_fault(const fault& next) {
+    using enum fault_kind;
+    constexpr std::array disk_faults{full_disk,     fail_writes,    fail_syncs,
+                                     fail_reads,    flip_bits,      damage_file,
+                                     disk_rollback, restore_backup, fault_kind::clone};
+    auto& damage = cluster_.damage;
+    const auto now = world().now();
+    ++cluster_.stats.faults;
+    if (std::ranges::count(disk_faults, next.kind) > 0)
+      damage.failing_disks.insert(next.nodes.begin() + (next.kind == fault_kind::clone ? 1 : 0),
+                                  next.nodes.end());
+    for (const auto& name : next.kind == fail_syncs ? next.nodes : names{})
+      cluster_.excused().add(name, loss_cause::cache, next.lasts);
+    if (next.kind == disk_rollback && !detects_rollbacks())
+      damage.hidden_rollbacks[{next.nodes[0], now + next.lasts}] = now;
+    if (next.kind == clock_jump && next.amount > 0)
+      damage.clock_ahead_since = std::min(damage.clock_ahead_since, now);
+    if (next.lasts == lasting) damage.absent_since = now;
     if (next.kind == fault_kind::clock_drift)
       damage.drift_ppm = std::max(damage.drift_ppm, 2 * std::abs(next.amount));
     damage.faults.insert(next.kind);
-    world().play({{next}});
+  }
+
+  void end_faults() {
+    auto returning = world().nodes();
+    std::erase_if(returning, [this](const auto& name) {
+      return world().node(name).running() && !world().node(name).paused();
+    });
+    world().heal_all();
+    for (const auto& name : world().nodes()) {
+      limit_memory(world().node(name), std::nullopt);
+      read_damaged_files(name);
+    }
+    if (!plan_.absence || plan_.absence->link_delay == 0s) return;
+    for (const auto& name : returning)
+      world().network().isolate_for({name}, plan_.absence->link_delay);
   }
 
   void heal() {
-    world().heal_all();
-    for (const auto& name : world().nodes()) limit_memory(world().node(name), std::nullopt);
+    end_faults();
     await_outcomes();
     if (cluster_.ever("shop", [](const auto& each) {
           return each.replication != replication_pattern::leader_follower;
@@ -331,25 +420,45 @@ class trial {
   }
 
   void check_safety() {
-    require("safety", audit_tallies(record_, cluster_, cluster_, world().now()));
+    // A node journals the loser of a conflict a few seconds after the replicas agree.
+    statistics audited;
+    require_soon(
+        cluster_, "safety", [&] { return audit_writes(audited = {}); }, 10s);
+    cluster_.stats += audited;
     require("safety", audit_registers(record_, cluster_));
-    require("safety", audit_jobs(record_, cluster_));
     require("safety", audit_leases(cluster_));
     require("spans", audit_spans(cluster_, plan_.faults.empty() && plan_.commands.empty()));
     require_soon(
         cluster_, "safety", [this] { return audit_watches(record_, cluster_); },
         2 * cluster_.config().timing.request_timeout);
-    using enum fault_kind;
-    for (const auto kind : {full_disk, fail_writes, fail_syncs, fail_reads, flip_bits,
-                            disk_rollback, restore_backup, fault_kind::clone})
-      if (cluster_.damage.faults.contains(kind)) return;
-    // A learner that has kept what all voters have lost sets its log aside, and starts again.
-    const bool may_diverge = world().coverage().count(coverage_point::majority_lost_power) > 0;
-    // Otherwise a supervisor would hide a bug by restarting the actor.
+    check_crashes();
+    if (!cluster_.damage.has_lost_commits) cluster_.stats.mark(check::invariants);
+    if (cluster_.config().find_service("shop") && cluster_.keeps_commits("shop") &&
+        cluster_.keeps_commits("depot"))
+      cluster_.stats.mark(check::messages);
+  }
+
+  std::string audit_writes(statistics& stats) {
+    for (const auto& name : world().nodes()) cluster_.journals.read(world().node(name));
+    auto violation = audit_tallies(record_, cluster_, stats);
+    if (violation.empty()) violation = audit_keys(record_, cluster_, stats);
+    if (violation.empty()) violation = audit_jobs(record_, cluster_, cluster_, stats);
+    if (violation.empty())
+      violation = audit_cancellations(record_, cluster_, was_partitioned(), stats);
+    return violation;
+  }
+
+  /// A supervisor would hide a bug by restarting the actor.
+  void check_crashes() {
+    const auto& damage = cluster_.damage;
+    // A replica that has kept what all voters have lost sets its log aside, and starts again.
+    const bool may_diverge = damage.has_lost_commits ||
+                             world().coverage().count(coverage_point::majority_lost_power) > 0;
     for (const auto& entry : world().timeline().entries())
-      if (entry.message.starts_with("actor_failed") &&
+      if (entry.message.starts_with("actor_failed") && !damage.failing_disks.contains(entry.node) &&
           !(may_diverge && entry.message.find("the leader lacks entries") != std::string::npos))
-        require("safety", entry.message);
+        require("safety", entry.message + "\n  on " + entry.node);
+    if (damage.failing_disks.empty()) cluster_.stats.mark(check::crashes);
   }
 
   void check_leftovers() {
@@ -370,7 +479,7 @@ class trial {
     if (backup.history) continue_history(backup.history->outside);
     skip_past_clock_jumps(*restored_);
     // The backup contains the gaps between the messages that the origin has lost.
-    restored_->damage.has_lost_commits =
+    restored_->damage.has_lost_commits = restored_->damage.has_gaps_in_backup =
         !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
     require_soon(
         *restored_, "start",
@@ -380,10 +489,12 @@ class trial {
           return advice + find_unready_node(*restored_);
         },
         timeout_of(cluster_));
+    if (plan_.absence) restored_->pass_time(plan_.absence->length);
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());
-    require("restore", audit_tallies(record_, cluster_, *restored_, backup.started_at));
+    require("restore", audit_restored_tallies(record_, cluster_, *restored_, backup.started_at));
     if (backup.history) require("restore", audit_frozen_jobs(backup.history->jobs));
+    cluster_.stats.mark(check::restore);
   }
 
   /// Lets the restored cluster meet the outside world that the frozen cluster has left.
@@ -406,9 +517,8 @@ class trial {
         job.outcome = outcome_kind::unknown;
       seen.jobs.emplace(id, std::move(job));
     }
-    restored_->damage.has_lost_disk |= cluster_.damage.has_lost_disk;
-    restored_->damage.abandoned_hand_overs = cluster_.damage.abandoned_hand_overs;
-    return audit_jobs(seen, *restored_);
+    statistics ignored;
+    return audit_jobs(seen, cluster_, *restored_, ignored);
   }
 
   const scenario& plan_;
@@ -436,6 +546,7 @@ trial_result run_trial(const scenario& plan) {
   }
   if (!running) return result;
   if (running->is_void(result.finding)) result.finding.clear();
+  result.stats = running->stats();
   result.coverage = running->world().coverage();
   if (!result.finding.empty()) result.timeline = running->timeline();
   return result;

@@ -4,13 +4,16 @@
 /// 1. Calm: single requests on a healthy cluster, none of which may end as unknown (*outcomes*).
 /// 2. Storm: load, faults and commands together, under the simulator's invariants (*safety*).
 /// 3. Only the lasting faults remain, and the verdict and /readyz must describe them (*truth*).
-/// 4. All faults end. Every partition must answer, and all work must drain (*progress*).
+///    In some runs, the logs are then compacted, and hours pass.
+/// 4. Only a majority is healed, and must serve. Then all faults end. Every partition must answer,
+/// and all work must drain (*progress*).
 /// 5. The final state must match what the clients were told (*safety*).
 /// 6. The nodes must have released everything (*leftovers*).
 /// 7. A backup from the storm must restore into a new cluster.
 
 #include "runtime/coverage.hpp"
 #include "tests/swarm/scenario.hpp"
+#include "tests/swarm/statistics.hpp"
 
 namespace understudy::swarm {
 
@@ -19,6 +22,7 @@ struct trial_result {
   std::string finding;
   std::string timeline;
   coverage_counts coverage;
+  statistics stats;
 };
 
 trial_result run_trial(const scenario& plan);

@@ -11,6 +11,7 @@ struct Job {
   micros @1 :UInt32;  # The time that the handler takes.
   ending @2 :Ending;
   padding @3 :Data;
+  tag @4 :Text;  # Names the job in a loss journal.
 
   enum Ending { succeed @0; reject @1; crash @2; }
 }
@@ -44,6 +45,10 @@ struct Order {
   action @1 :Action;
   enum Action { charge @0; refund @1; ship @2; }
 }
+
+struct Reminder { events @0 :Int64 $Merge.counter; }
+struct Arm { job @0 :Job; delayMillis @1 :UInt32; latestMillis @2 :Int64; }
+struct Disarm { job @0 :Job; }
 
 struct Once { job @0 :Job; }
 struct Repeatable { job @0 :Job; }

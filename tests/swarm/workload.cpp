@@ -4,6 +4,8 @@
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
+#include <fmt/ranges.h>
+
 namespace understudy::swarm {
 namespace {
 
@@ -13,6 +15,31 @@ constexpr std::size_t padded_bytes_max = 600'000;
 void write_command(kv::Command::Builder command, const names& words) {
   auto arguments = command.initArguments(static_cast<unsigned>(words.size()));
   for (unsigned i = 0; i < arguments.size(); ++i) arguments.set(i, data_of(words[i]));
+}
+
+/// Outlasts every run, also with all its clock jumps.
+constexpr std::chrono::milliseconds endless_lifetime = std::chrono::days{1000};
+
+/// Returns the keys that the kv command `words` may change, each with the effect on that key.
+std::vector<std::pair<std::string, key_effect>> key_effects_of(const names& words) {
+  using enum key_effect;
+  const auto& command = words[0];
+  if (command == "SET") return {{words[1], words.size() == 5 ? set_expiring : set}};
+  if (command == "MSET") return {{words[1], set}, {words[3], set}};
+  if (command == "APPEND") return {{words[1], append}};
+  if (command == "INCR") return {{words[1], increment}};
+  if (command == "PERSIST") return {{words[1], renew}};
+  if (command == "PEXPIRE")
+    return {{words[1], std::stoll(words[2]) == endless_lifetime.count() ? renew : expire}};
+  if (command == "RENAME") return {{words[1], erase}, {words[2], move_in}};
+  std::vector<std::pair<std::string, key_effect>> effects;
+  for (std::size_t i = 1; (command == "DEL" || command == "GETDEL") && i < words.size(); ++i)
+    effects.emplace_back(words[i], erase);
+  return effects;
+}
+
+bool has_changed_keys(kv::Reply::Reader reply) {
+  return !reply.isNil() && !reply.isError() && !(reply.isInteger() && reply.getInteger() == 0);
 }
 
 template <class Fill>
@@ -38,6 +65,12 @@ call_result<message::OperatorReply> fail_journey(deployment& cluster, const std:
   });
 }
 
+std::string group_of(const deployment& cluster, const std::string& service, std::string_view key) {
+  if (key.starts_with('{')) key = key.substr(1, key.find('}') - 1);
+  const auto count = cluster.config().find_service(service)->partitions;
+  return group_name(service, {partition_of(key, count), count});
+}
+
 call_result<kv::Reply> call_kv(simulated_client& client, const names& words,
                                const submit_options& options) {
   return client.call<kv::Command, kv::Reply>([&](auto out) { write_command(out, words); }, options);
@@ -53,6 +86,7 @@ struct workload::kind {
   std::string group;  ///< The service or singleton.
   void (workload::*send)(request);
   bool needs_leader = false;
+  bool spans_absence = false;
 };
 
 struct workload::request {
@@ -62,15 +96,14 @@ struct workload::request {
   duration handler_time;
   Job::Ending ending = Job::Ending::SUCCEED;
   submit_options options = {};
-  /// The weakest levels that may be in effect, also if `options` leaves them to the service.
-  acknowledgement acknowledge = acknowledgement::quorum;
-  read_policy reads = {};
 };
 
 const std::vector<workload::kind>& workload::table() {
   static const std::vector<kind> rows{{"kv_tallies", "kv", &workload::send_tally},
                                       {"registers", "kv", &workload::send_register},
                                       {"pipelines", "kv", &workload::send_pipeline},
+                                      {"renewals", "kv", &workload::send_renewal, false, true},
+                                      {"reminders", "shop", &workload::send_reminder, false, true},
                                       {"tallies", "shop", &workload::send_tally},
                                       {"watches", "shop", &workload::send_watch},
                                       {"messages", "shop", &workload::send_background},
@@ -86,12 +119,14 @@ const std::vector<workload::kind>& workload::table() {
   return rows;
 }
 
-names workload::kinds(const cluster_config& config) {
+names workload::kinds(const cluster_config& config, bool spans_absence) {
   names found;
   for (const auto& each : table())
     if (const auto* service = config.find_service(each.group);
-        service ? !each.needs_leader || service->replication == replication_pattern::leader_follower
-                : config.find_singleton(each.group) != nullptr)
+        each.spans_absence == spans_absence &&
+        (service
+             ? !each.needs_leader || service->replication == replication_pattern::leader_follower
+             : config.find_singleton(each.group) != nullptr))
       found.push_back(each.name);
   return found;
 }
@@ -108,6 +143,7 @@ workload::workload(deployment& cluster, const scenario& plan, client_record& rec
       random_(choices{plan.seed}.stream("workload")) {}
 
 void workload::start_load() {
+  has_started_load_ = true;
   const duration longest = cluster_.config().timing.request_timeout / 4;
   const auto total = plan_.length * plan_.load * plan_.file.nodes.size();
   const auto mean = std::chrono::duration_cast<duration>(total / std::max(plan_.requests, 1));
@@ -134,6 +170,7 @@ void workload::send_one(duration handler_time) {
   const auto nodes = cluster_.reachable();
   if (plan_.work.empty() || nodes.empty()) return;
   const auto& chosen = *std::ranges::find(table(), one_of(random_, plan_.work), &kind::name);
+  if (chosen.spans_absence && !has_started_load_) return;  // The cluster must still come to rest.
   request next{&chosen, ++last_id_, one_of(random_, nodes), handler_time};
   if (shows("rejections", 0.15)) next.ending = Job::Ending::REJECT;
   // An exception in a singleton is documented to restart it, and to end as unknown.
@@ -162,16 +199,19 @@ void workload::draw_levels(request& next, const service_config& service, bool is
           mode, mode == level::bounded ? one_of<duration>(random_, {0ms, 20ms, 300ms}) : 0ms};
   }
   next.options.read_only = is_read && random_.bernoulli(0.5);
-  // The node that executes the request decides on the default levels, and may restart meanwhile.
-  const bool may_change =
-      std::ranges::count(plan_.commands, "settings", &planned_command::name) > 0;
-  next.acknowledge =
-      next.options.acknowledge.value_or(may_change ? acknowledgement::async : service.acknowledge);
-  next.reads = next.options.reads;
-  if (next.reads.mode == level::configured)
-    next.reads = !is_leaderless ? read_policy{level::linearizable}
-                 : may_change   ? read_policy{level::local}
-                                : service.reads;
+}
+
+/// Returns the weakest levels that `sent` may have had. Call once the request has ended, because
+/// the node that executes it decides on the default levels, and may restart with other settings.
+default_levels workload::levels_of(const request& sent, duration invoked_at) const {
+  auto levels = cluster_.weakest_levels(sent.of->group, invoked_at);
+  levels.acknowledge = sent.options.acknowledge.value_or(levels.acknowledge);
+  if (sent.options.reads.mode != read_policy::kind::configured)
+    levels.reads = sent.options.reads;
+  else if (cluster_.config().find_service(sent.of->group)->replication !=
+           replication_pattern::leaderless)
+    levels.reads = {read_policy::kind::linearizable};
+  return levels;
 }
 
 std::string workload::padding() {
@@ -185,6 +225,7 @@ void workload::fill_job(Job::Builder job, const request& next, bool may_pad) {
   job.setId(next.id);
   job.setMicros(static_cast<std::uint32_t>(next.handler_time / 1us));
   job.setEnding(next.ending);
+  job.setTag(tag_of(next.id));
   if (may_pad) job.setPadding(data_of(padding()));
 }
 
@@ -238,10 +279,17 @@ template <class Reply>
 void workload::track_job(const request& sent, const call_result<Reply>& call) {
   auto& job = record_.jobs[sent.id];
   job.kind = sent.of->name;
-  job.acknowledge = sent.acknowledge;
+  job.node = job.invoked_at == duration::max() ? sent.node : "";
+  job.invoked_at = std::min(job.invoked_at, cluster_.world().now());
   job.story +=
       fmt::format(" job {} at {} from {:.6f}", sent.id, sent.node, cluster_.world().now() / 1.0s);
-  track(sent, call, [this, &job](const call_result<Reply>& ended) {
+  track(sent, call, [this, sent, &job](const call_result<Reply>& ended) {
+    const bool is_durable = sent.of->group == "shop";
+    if (is_durable)
+      job.acknowledge = std::min(job.acknowledge, levels_of(sent, job.invoked_at).acknowledge);
+    if (is_durable && job.outcome != outcome_kind::done && (ended.done() || ended.accepted()))
+      ++cluster_.stats.acknowledged_writes;
+    job.completed_at = cluster_.world().now();
     if (job.outcome != outcome_kind::done && !ended.rejected())
       job.outcome = ended.accepted() ? outcome_kind::done : *ended.outcome();
     job.story += fmt::format(" to {:.6f} {}", cluster_.world().now() / 1.0s, ended.error_message());
@@ -275,10 +323,7 @@ duration workload::draw_retry_delay() {
 void workload::send_tally_to(const std::string& key, bool is_read, request next) {
   auto& history = record_.tallies[{next.of->group, key}];
   draw_levels(next, *cluster_.config().find_service(next.of->group), is_read);
-  tally_operation started{{},
-                          is_read ? std::nullopt : std::optional{history.next_digit()},
-                          next.acknowledge,
-                          next.reads};
+  tally_operation started{{}, is_read ? std::nullopt : std::optional{history.next_digit()}};
   if (const auto* earlier = history.last_done();
       earlier && shows("sessions", 0.4) &&
       (!earlier->session_token.empty() || !next.options.reads.allows_writes())) {
@@ -312,7 +357,11 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
     op.completed_at = cluster_.world().now();
     op.outcome = *ended.outcome();
     op.error = ended.error_message();
+    const auto levels = levels_of(next, op.invoked_at);
+    op.acknowledge = levels.acknowledge;
+    op.reads = levels.reads;
     if (!ended.done()) return;
+    if (op.digit) ++cluster_.stats.acknowledged_writes;
     op.value = number_in(ended.reply());
     op.index = ended.index();
     op.session_token = ended.session_token();
@@ -322,6 +371,7 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
   };
   auto& client = cluster_.client(next.node);
   const auto amount = tally_history::amount_of(op.digit.value_or(0));
+  op.request = next.of->group == "kv" ? fmt::format("INCRBY {} {}", key, amount) : tag_of(next.id);
   if (next.of->group == "kv")
     return track(
         next,
@@ -339,6 +389,33 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
         finish);
 }
 
+/// `token` is the token of the value that `words` stores.
+void workload::track_key_writes(
+    const request& sent, const names& words, std::uint64_t token,
+    const call_result<kv::Reply>& call,
+    const std::function<void(const call_result<kv::Reply>&)>& on_outcome) {
+  std::vector<key_write*> writes;
+  for (const auto& [key, effect] : key_effects_of(words))
+    writes.push_back(&record_.keys[key].add({effect,
+                                             token + writes.size(),
+                                             fmt::format("{}", fmt::join(words, " ")),
+                                             sent.id,
+                                             {.group = group_of(cluster_, "kv", key),
+                                              .from = cluster_.world().now(),
+                                              .node = sent.node}}));
+  track(sent, call, [this, sent, writes, on_outcome](const call_result<kv::Reply>& ended) {
+    if (on_outcome) on_outcome(ended);
+    for (auto* each : writes) {
+      each->span.level = levels_of(sent, each->span.from).acknowledge;
+      each->outcome = ended.done() && !has_changed_keys(ended.reply()) ? outcome_kind::rejected
+                                                                       : *ended.outcome();
+      if (each->outcome != outcome_kind::done) continue;
+      each->span.until = cluster_.world().now();
+      ++cluster_.stats.acknowledged_writes;
+    }
+  });
+}
+
 void workload::send_register(request next) {
   auto& op = record_.registers.emplace_back();
   op.process = static_cast<std::int64_t>(next.id);
@@ -347,46 +424,111 @@ void workload::send_register(request next) {
   names words{one_of<std::string>(random_, {"GET", "GET", "SET", "APPEND", "DEL"}), op.key};
   op.f = words[0] == "GET" ? "get" : words[0] == "APPEND" ? "append" : "put";
   if (words[0] == "SET" || words[0] == "APPEND")
-    op.input = words.emplace_back(fmt::format("{},", next.id));
-  track(next, call_kv(cluster_.client(next.node), words, {.acknowledge = acknowledgement::quorum}),
-        [this, &op](const call_result<kv::Reply>& ended) {
-          using checkers::operation_outcome;
-          op.completed_ns = cluster_.world().now().count();
-          op.outcome = ended.done()       ? operation_outcome::done
-                       : ended.rejected() ? operation_outcome::failed
-                                          : operation_outcome::open;
-          if (ended.done() && ended.reply().isBulk())
-            op.output = std::string{text_of(ended.reply().getBulk())};
-        });
+    op.input = words.emplace_back(key_history::item_with(next.id));
+  next.options.acknowledge = acknowledgement::quorum;
+  const auto call = call_kv(cluster_.client(next.node), words, next.options);
+  track_key_writes(next, words, next.id, call, [this, &op](const call_result<kv::Reply>& ended) {
+    using checkers::operation_outcome;
+    op.completed_ns = cluster_.world().now().count();
+    op.outcome = ended.done()       ? operation_outcome::done
+                 : ended.rejected() ? operation_outcome::failed
+                                    : operation_outcome::open;
+    if (ended.done() && ended.reply().isBulk())
+      op.output = std::string{text_of(ended.reply().getBulk())};
+  });
 }
 
-/// Sends commands whose results only the convergence of the replicas checks.
+/// Moves on to new keys now and then, so that many writes are the last ones to their key.
 void workload::send_pipeline(request next) {
   std::vector<simulated_client::request_builder> builders;
+  std::vector<std::pair<names, std::uint64_t>> commands;
+  const auto generation = pipelines_++ / (plan_.has_habit("hot_key") ? 200 : 10);
   for (auto count = random_.between(1, 6); count > 0; --count) {
-    const auto key = fmt::format("{{p{}}}", random_.between(0, 5));
+    const auto key = fmt::format("{{p{}}}{}", random_.between(0, 5), generation);
     const auto millis = one_of<std::string>(random_, {"1", "200", "3000"});
-    auto words = one_of<names>(random_, {{"SET", key, "1"},
-                                         {"SET", key, "2", "PX", millis},
-                                         {"SET", key, "3", "NX"},
-                                         {"MSET", key, "4", key + "b", "5"},
-                                         {"INCR", key},
-                                         {"PEXPIRE", key, millis},
-                                         {"PERSIST", key},
-                                         {"DEL", key, key + "b"},
-                                         {"GETDEL", key},
-                                         {"RENAME", key, key + "b"},
-                                         {"GET", key},
-                                         {"DBSIZE"},
-                                         {"SCAN", "0"}});
+    const auto token = std::exchange(last_id_, last_id_ + 2) + 1;
+    const auto value = key_history::number_with(token);
+    auto words = one_of<names>(
+        random_, {{"SET", key, value},
+                  {"SET", key, value, "PX", millis},
+                  {"SET", key, value, "NX"},
+                  {"MSET", key, value, key + "b", key_history::number_with(token + 1)},
+                  {"INCR", key},
+                  {"PEXPIRE", key, millis},
+                  {"PERSIST", key},
+                  {"DEL", key, key + "b"},
+                  {"GETDEL", key},
+                  {"RENAME", key, key + "b"},
+                  {"GET", key},
+                  {"DBSIZE"},
+                  {"SCAN", "0"}});
     if (words[0] == "SET") words[2] += padding();
     builders.emplace_back([words](message::Request::Builder out) {
       out.setType(capnp::typeId<kv::Command>());
       write_command(out.getBody().initAs<kv::Command>(), words);
     });
+    commands.emplace_back(std::move(words), token);
   }
-  for (const auto& each : cluster_.client(next.node).pipeline<kv::Reply>(builders))
-    track(next, each, [](const auto&) {});
+  const auto calls = cluster_.client(next.node).pipeline<kv::Reply>(builders);
+  for (std::size_t i = 0; i < calls.size(); ++i)
+    track_key_writes(next, commands[i].first, commands[i].second, calls[i]);
+}
+
+/// Stores a key, and later renews or deletes that key through any node.
+void workload::send_renewal(request next) {
+  const auto key = fmt::format("n{}", next.id);
+  const auto send = [this, token = next.id](request sent, const names& words) {
+    sent.id = ++last_id_;
+    draw_levels(sent, *cluster_.config().find_service("kv"), false);
+    track_key_writes(sent, words, token, call_kv(cluster_.client(sent.node), words, sent.options));
+  };
+  const auto later = one_of<names>(
+      random_,
+      {{"PERSIST", key}, {"PEXPIRE", key, std::to_string(endless_lifetime.count())}, {"DEL", key}});
+  names first{"SET", key, key_history::number_with(next.id)};
+  if (later[0] != "DEL") first.insert(first.end(), {"PX", std::to_string(long_lifetime.count())});
+  send(next, first);
+  send_later(random_.between(0s, plan_.length / 2), next,
+             [send, later](const request& again) { send(again, later); });
+}
+
+/// Sets a timer, and usually cancels that timer later through any node.
+void workload::send_reminder(request next) {
+  record_.jobs[next.id].key = std::to_string(next.id);
+  draw_levels(next, *cluster_.config().find_service("shop"), false);
+  const auto fill = [&](Arm::Builder out) {
+    fill_job(out.initJob(), next);
+    out.setDelayMillis(long_lifetime.count());
+    // Even a request that is executed only after the absence must not leave a timer behind.
+    out.setLatestMillis(sim::clock_state::wall_start_ms +
+                        (cluster_.world().now() + long_lifetime) / 1ms);
+  };
+  track_job(next, cluster_.client(next.node).call<Arm>(ref<reminder>{std::to_string(next.id)}, fill,
+                                                       next.options));
+  if (random_.bernoulli(0.8))
+    send_later(random_.between(0s, plan_.length / 2), next,
+               [this](const request& again) { cancel_reminder(again, again.id); });
+}
+
+void workload::cancel_reminder(request next, std::uint64_t id) {
+  const auto key = std::to_string(id);
+  next.id = ++last_id_;
+  auto& recorded = record_.jobs.at(id).cancellation;
+  recorded = {next.id,
+              {.group = group_of(cluster_, "shop", key),
+               .from = cluster_.world().now(),
+               .node = next.node}};
+  const auto call = cluster_.client(next.node).call<Disarm>(
+      ref<reminder>{key}, [&](auto out) { fill_job(out.initJob(), next); }, next.options);
+  track(next, call, [this, next, &recorded](const call_result<Total>& ended) {
+    if (ended.rejected() || (ended.done() && ended.reply().getValue() == 0))
+      return recorded.reset();
+    if (!ended.done()) return;
+    recorded->is_done = true;
+    recorded->span.until = cluster_.world().now();
+    recorded->span.level = levels_of(next, recorded->span.from).acknowledge;
+    ++cluster_.stats.acknowledged_writes;
+  });
 }
 
 void workload::send_background(request next) {
@@ -407,6 +549,7 @@ void workload::attempt_background(const request& next, Start::Reader start) {
   auto& client = cluster_.client(next.node);
   const auto key = std::to_string(plan_.has_habit("hot_key") ? 0 : next.id % 8);
   const auto fill = [&](auto out) { out.setStart(start); };
+  record_.jobs[next.id].key = next.of->name == "steps" ? std::to_string(next.id) : key;
   if (next.of->name == "late_replies")
     track_job(next, client.call<Await>(ref<board>{key}, fill, next.options));
   else if (next.of->name == "fan_outs")
@@ -418,6 +561,7 @@ void workload::attempt_background(const request& next, Start::Reader start) {
 }
 
 void workload::send_journey(request next) {
+  record_.jobs[next.id].key = std::to_string(next.id);
   next.options.idempotency_key = next.id;
   track_job(next, cluster_.client(next.node).call<Await>(
                       ref<journey>{std::to_string(next.id)},

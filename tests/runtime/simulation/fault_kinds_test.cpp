@@ -253,7 +253,7 @@ TEST(FaultKind, DamageToAFileIsOfEachKindAndSurvivesAPowerFailure) {
     sim.run_for(200ms);
     EXPECT_EQ(node.start_count(), 2u);
     node.restart();
-    const auto read = read_whole_file(*node.context()->ports.disk, "f", 1u << 20);
+    auto read = read_whole_file(*node.context()->ports.disk, "f", 1u << 20);
     ASSERT_TRUE(!read || *read != intact) << "seed " << seed;
     kinds.insert(!read                            ? "deleted"
                  : read->size() < intact.size()   ? "cut"

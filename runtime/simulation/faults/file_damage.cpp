@@ -81,7 +81,9 @@ std::optional<file_damage> damage_random_file(disk_image& disk, random_stream& r
     disk.sync_directory(parent_of(path));
     return file_damage{deleted, path};
   }
-  const file_damage damage{how, path, random.between(0, written_bytes - 1)};
+  // The end of a log is its most delicate part, because the fewest peers know what belongs there.
+  const auto reach = (written_bytes - 1) >> (random.bernoulli(0.3) ? 0 : random.between(1, 7));
+  const file_damage damage{how, path, written_bytes - 1 - random.between(0, reach)};
   auto& file = *disk.find(path);
   if (how == flipped) {
     (void)disk.corrupt_byte(path, damage.offset);

@@ -60,7 +60,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   /// Only this lane shows a stalled disk, because a bulk job may also take long on a good disk.
   void probe_log_lane() {
     disk_awaited_since_ = self_.now();
-    report_stalled_disk(self_.now(), self_.node().timing.request_timeout / 4);
+    report_stalled_disk(*disk_awaited_since_, self_.node().timing.request_timeout / 4);
     self_.run_job(
         lane::log, [] { return done{}; },
         [watch = shared_from_this()](done) { watch->disk_awaited_since_.reset(); });

@@ -59,6 +59,7 @@ TEST_F(SlowNode, ASlowDiskOutweighsAPriorityUntilItRecovers) {
 
 TEST_F(SlowNode, AStoppedDiskMovesTheLeadershipWithinTheRequestTimeout) {
   start("wan");
+  cluster->node(first).clock().set_step_per_reading(1ns);  // No two real readings are equal.
   cluster->node(first).disk().hang();
   write_for(timing::profile("wan")->request_timeout);
   EXPECT_NE(cluster->leader(), first);

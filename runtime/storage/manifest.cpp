@@ -16,6 +16,18 @@ constexpr std::uint64_t manifest_magic = 0x54534546494e414d;  // "MANIFEST"
 constexpr std::uint32_t manifest_format_version = 1;
 constexpr std::uint64_t manifest_bytes_max = 1u << 20;
 
+bool has_valid_checksum(std::string_view bytes) {
+  return XXH3_64bits(bytes.data(), bytes.size() - 8) == get_u64(bytes.data() + bytes.size() - 8);
+}
+
+/// Returns true if the file would be valid with this program's version. A newer format may have
+/// another checksum, so a wrong checksum alone does not tell damage from a newer program.
+bool has_damaged_version(std::string_view bytes) {
+  std::string version;
+  put_u32(version, manifest_format_version);
+  return has_valid_checksum(std::string{bytes}.replace(8, version.size(), version));
+}
+
 result<manifest> read_manifest_once(disk& storage, const std::string& path,
                                     message::Manifest::Which kind) try {
   auto opened = storage.open(path, open_mode::read);
@@ -30,10 +42,11 @@ result<manifest> read_manifest_once(disk& storage, const std::string& path,
       (*opened)->read_at(0, std::as_writable_bytes(std::span{bytes.begin(), bytes.size()}));
   if (!count) return count.error();
   if (*count != *size || get_u64(bytes.begin()) != manifest_magic) return corrupted_manifest(path);
-  if (const auto version = get_u32(bytes.begin() + 8); version > manifest_format_version)
+  if (const auto version = get_u32(bytes.begin() + 8); version > manifest_format_version) {
+    if (has_damaged_version({bytes.begin(), bytes.size()})) return corrupted_manifest(path);
     return newer_format_error(path, "written in format", version, manifest_format_version);
-  if (XXH3_64bits(bytes.begin(), *size - 8) != get_u64(bytes.end() - 8))
-    return corrupted_manifest(path);
+  }
+  if (!has_valid_checksum({bytes.begin(), bytes.size()})) return corrupted_manifest(path);
 
   capnp::FlatArrayMessageReader reader{words.slice(2, words.size() - 1)};
   auto arena = std::make_unique<capnp::MallocMessageBuilder>();

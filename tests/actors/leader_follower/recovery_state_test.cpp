@@ -37,6 +37,9 @@ TEST_F(RecoveryStateFile, SurvivesRoundTrip) {
 TEST_F(RecoveryStateFile, RejectsNewerFormat) {
   ASSERT_TRUE(store_recovery_state(*disk_, "MANIFEST", own_));
   write(8, std::string_view{"\2\0\0\0", 4});
+  EXPECT_EQ(load_recovery_state(*disk_, "MANIFEST").error().code, errc::corrupted)
+      << "the checksum shows that only the version is damaged";
+  write(16, "another layout");
   auto found = load_recovery_state(*disk_, "MANIFEST");
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().code, errc::newer_format);

@@ -284,10 +284,12 @@ class startup_recovery {
   void mark_rolled_back(raft::recovery_state& recovery) {
     coverage_mark(coverage_point::disk_rolled_back);
     recovery.mark_rolled_back(new_disk_id());
-    ports_.log->write(severity::event,
-                      lost_end_.value_or(directory_ + ": these files are a copy") +
-                          " and may lack writes that this replica has acknowledged: the replica "
-                          "rejoins the quorum after catching up");
+    ports_.log->write(
+        severity::event,
+        lost_end_.value_or(directory_ + ": these files are a copy or damaged,") +
+            " and may lack writes that this replica has acknowledged" +
+            (peers_ == peer_replicas::none ? ""
+                                           : ": the replica rejoins the quorum after catching up"));
   }
 
   static bool is_only_voter(const replica_store& store, const raft::recovery_state& recovery) {

@@ -148,7 +148,7 @@ class replica final : public node_actor {
   void on_opened() {
     start_inspection(core_->inspection());
     if (core_->local_store().log().is_copied() && is_initialized())
-      distrust_disk("the log files are copies");
+      distrust_disk("the log files are copies or damaged");
   }
 
   bool is_initialized() { return core_->local_store().log().is_initialized(); }
@@ -199,10 +199,11 @@ class replica final : public node_actor {
       return "the configuration files of " + node().name + " and " +
              node().name_of(peers.misconfigured) + " differ in nodes or replicas";
     if (peers.uncontacted.empty() || peers.initialized == 0) return core_->bootstrap_reason(peers);
-    return waiting_for_nodes_text(multi_writer::names_of(node(), peers.uncontacted),
-                                  "the directory of " + node().name +
-                                      " is new or a copy, and the missing nodes may have writes "
-                                      "that the other replicas lack");
+    return waiting_for_nodes_text(
+        multi_writer::names_of(node(), peers.uncontacted),
+        "the directory of " + node().name +
+            " is new, a copy or damaged, and the missing nodes may have writes "
+            "that the other replicas lack");
   }
 
   multi_writer::group group_;

@@ -52,6 +52,13 @@ std::optional<std::uint64_t> find_end_of_damage(std::span<const std::byte> bytes
   return std::nullopt;
 }
 
+/// Returns true if the damaged range [from, to) is one entry whose header is intact.
+bool is_one_entry(std::span<const std::byte> bytes, std::uint64_t seed, std::uint64_t from,
+                  std::uint64_t to) {
+  const auto header = decode_header(bytes.subspan(from), seed, from);
+  return header && header->record.kind == record_kind::entry && from + header->total_bytes() == to;
+}
+
 status check_version(std::span<const std::byte> bytes, const std::string& path) {
   auto version = peek_format_version(bytes);
   if (!version || *version <= log_format_version) return done{};
@@ -67,6 +74,7 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
   const auto seed = name.seed();
   if (auto version = check_version(bytes, path); !version) return version.error();
   const auto dirty_end = end_of_content(bytes);
+  std::optional<log_record> last_vote;
   while (scanned.end < bytes.size()) {
     auto next = next_record(bytes, seed, scanned.end, scanned.last_group_offset);
     if (!next) {
@@ -75,6 +83,10 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
       if (!resumed) break;
       visit.on_damage(
           corrupted_at(path, scanned.end, "a damaged record is followed by valid records"));
+      // Damage makes the visitor doubt the vote, so repeat a vote that the damage cannot have
+      // changed.
+      if (!is_one_entry(bytes, seed, scanned.end, *resumed)) last_vote.reset();
+      if (last_vote) (void)visit.on_record(*last_vote, scanned.end);
       next = decode_record(bytes.subspan(*resumed), seed, *resumed);
       scanned.end = scanned.intact_from = *resumed;
     }
@@ -84,7 +96,10 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
         return corrupted_at(path, 0, "the segment's header belongs to another file");
       scanned.header = *header;
       scanned.has_header = true;
+      last_vote =
+          log_record{record_kind::vote, header->vote_candidate.value, header->vote_epoch, {}, {}};
     }
+    if (next->record.kind == record_kind::vote) last_vote = next->record;
     if (auto visited = visit.on_record(next->record, scanned.end); !visited)
       return corrupted_at(path, scanned.end, visited.error().text);
     scanned.last_group_offset = next->group_offset;

@@ -240,9 +240,18 @@ TEST(LogAfterDamage, BeginsBehindTheLastDamage) {
   }
 }
 
+TEST(LogAfterDamage, StaysTrustedIfOnlyThePayloadOfAnEntryIsDamaged) {
+  log_to_damage subject;
+  subject.kill();
+  ASSERT_TRUE(subject.image.corrupt_byte(subject.path(2), 500));
+  EXPECT_NE(subject.open_after_damage(), "");
+  EXPECT_FALSE(*is_log_copied(*subject.disk, subject.directory));
+  EXPECT_EQ(subject.log->vote().candidate.value, 7u);
+}
+
 // The damaged record may have been a vote, which no later segment header repeats.
 TEST(LogAfterDamage, CountsAsACopyIfItMayHaveLostAVote) {
-  for (const std::uint64_t offset : {30, 500}) {
+  for (const std::uint64_t offset : {30, 110}) {
     log_to_damage subject;
     subject.kill();
     ASSERT_TRUE(subject.image.corrupt_byte(subject.path(2), offset));

@@ -303,6 +303,8 @@ void deployment::record_reported_gaps() {
       for (const auto& file : damage.files[each->node])
         if (file.path.ends_with(".log") && text.find(parent_of(file.path)) != text.npos)
           excuses_.withdraw_unnoticed(each->node, file.path);
+    if (text.starts_with("child_restarts") && each->time <= unreadable_until_[each->node])
+      excuses_.add(each->node, loss_cause::disk);
     if (text.starts_with("child_restarts"))
       for (const auto& file : damage.unread_files[each->node])
         excuses_.add(each->node, loss_cause::disk, duration{}, file.path);
@@ -317,6 +319,7 @@ void deployment::record_losses_at_start(sim::node& host) {
   const bool has_lost_power =
       std::exchange(boot_ids_.try_emplace(name, boot_id).first->second, boot_id) != boot_id;
   if (has_lost_power) excuses_.add(name, loss_cause::cache);
+  if (world_.now() < unreadable_until_[name]) excuses_.add(name, loss_cause::disk);
   const auto unread = std::exchange(damage.unread_files[name], {});
   for (const auto& each : unread) {
     excuses_.add(name, loss_cause::disk, duration{}, each.path);
@@ -401,7 +404,10 @@ bool deployment::try_spend_disk(const std::string& name, duration length) {
 bool deployment::try_lose_disk(const std::string& name, duration length) {
   if (!try_spend_disk(name, length)) return false;
   note(name + " loses its disk");
-  excuses_.add(name, loss_cause::disk, length);
+  excuses_.add(name, loss_cause::disk);
+  // Failing reads cost nothing until a replica opens its files again.
+  if (length > 0s)
+    unreadable_until_[name] = std::max(unreadable_until_[name], world_.now() + length);
   return true;
 }
 

@@ -154,7 +154,8 @@ class deployment {
   bool has_restless_clocks_;
   std::deque<cluster_config> versions_;
   std::vector<process> processes_;
-  std::map<std::string, std::uint64_t> boot_ids_;  ///< By node, at its last start.
+  std::map<std::string, std::uint64_t> boot_ids_;     ///< By node, at its last start.
+  std::map<std::string, duration> unreadable_until_;  ///< By node: the end of its failing reads.
   duration wakes_at_{};
   duration gaps_read_until_{};
   cluster_invariants invariants_;

@@ -235,8 +235,9 @@ void excuses::on_start(const std::string& node) {
 void excuses::add(const std::string& node, loss_cause cause, std::optional<duration> length,
                   std::string_view path) {
   const auto owner = group_of_file(path);
+  const bool is_shared = path.empty() || path.starts_with("_redo");
   for (auto& [name, group] : groups_)
-    if ((name == owner || !groups_.contains(owner)) && group.replicas.contains(node) &&
+    if ((name == owner || is_shared) && group.replicas.contains(node) &&
         (cause != loss_cause::cache || sync_interval_of_(group.service) > duration{}))
       add_to(group, node, cause, length);
 }

@@ -55,7 +55,7 @@ class excuses {
   /// Records a start of `node`, which ends its losses that last until the next start.
   void on_start(const std::string& node);
   /// Records that `node` may lose writes from now on for `length`, or until its next start if
-  /// `length` is nullopt. If `path` is in the directory of a group, only that group is affected.
+  /// `length` is nullopt. A `path` limits the loss to the groups whose writes are in that file.
   void add(const std::string& node, loss_cause cause, std::optional<duration> length = duration{},
            std::string_view path = {});
   /// Records that `node` has returned to a disk image from `time`, and that no peer may notice.

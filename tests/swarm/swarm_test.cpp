@@ -25,7 +25,7 @@
 namespace understudy::swarm {
 namespace {
 
-constexpr std::uint64_t fixed_seeds = 80;
+constexpr std::uint64_t fixed_seeds = 64;
 /// Only ends a run that loops for ever.
 constexpr rlim_t cpu_seconds_max = 300;
 

@@ -81,6 +81,12 @@ service make_echo(outside_world& outside) {
   return echo;
 }
 
+std::int64_t sum_of_shares(Tally::Reader state) {
+  std::int64_t sum = 0;
+  for (const auto each : state.getShares()) sum += each.getValue();
+  return sum;
+}
+
 }  // namespace
 
 std::string inbox_key(std::uint64_t id, int copy) {
@@ -99,12 +105,19 @@ std::string find_tag(std::string_view request) {
 
 void tally::on(Add::Reader add, Total::Builder out) {
   edit().setValue(read().getValue() + add.getAmount());
-  out.setValue(read().getValue());
+  std::map<std::uint64_t, std::int64_t> values{{add.getJob().getId() % 3, add.getAmount()}};
+  for (const auto each : read().getShares()) values[each.getId()] += each.getValue();
+  auto shares = edit().initShares(static_cast<unsigned>(values.size()));
+  for (unsigned i = 0; const auto& [id, value] : values) {
+    shares[i].setId(id);
+    shares[i++].setValue(value);
+  }
+  out.setValue(sum_of_shares(read()));
   perform(add.getJob());
 }
 
 void tally::on(Get::Reader get, Total::Builder out) const {
-  out.setValue(read().getValue());
+  out.setValue(sum_of_shares(read()));
   perform(get.getJob());
 }
 

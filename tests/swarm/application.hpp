@@ -55,7 +55,8 @@ std::string tag_of(std::uint64_t id);
 /// Returns the first tag_of() in the bytes of a request, or an empty string.
 std::string find_tag(std::string_view request);
 
-struct tally : entity<Total> {
+/// Replies with the sum of its shares, so that the checks of counters cover counters in a map.
+struct tally : entity<Tally> {
   using requests = list<Add, Get>;
   void on(Add::Reader add, Total::Builder out);
   void on(Get::Reader get, Total::Builder out) const;

@@ -17,6 +17,13 @@ struct Job {
 }
 
 struct Total { value @0 :Int64 $Merge.counter; }
+struct Tally {
+  # Counts each addition twice: in `value`, which watchers read, and in one of the shares.
+  value @0 :Int64 $Merge.counter;
+  shares @1 :List(Share) $Merge.map("id");
+
+  struct Share { id @0 :UInt64; value @1 :Int64 $Merge.counter; }
+}
 struct Add { job @0 :Job; amount @1 :Int64; }
 struct Get { job @0 :Job; }
 

@@ -618,7 +618,7 @@ void workload::send_watch(request next) {
       recorded_watch{next.node, cluster_.world().node(next.node).start_count(), tally_key("shop")});
   watch.handle = cluster_.client(next.node).watch(
       ref<tally>{watch.key},
-      [&watch](Total::Reader total) { watch.values.push_back(total.getValue()); });
+      [&watch](Tally::Reader total) { watch.values.push_back(total.getValue()); });
 }
 
 void workload::send_unreplicated(request next) {

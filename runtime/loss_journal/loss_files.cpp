@@ -79,7 +79,13 @@ result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_
   loaded.bytes.resize(*bytes_read);
   const auto* data = loaded.bytes.data();
   if (loaded.bytes.size() < loss_file_header_bytes || get_u64(data) != loss_magic) return loaded;
-  if (const auto version = get_u32(data + 8); version > format_version)
+  // If the checksum matches with this program's version, then the version field is damaged.
+  std::string repaired{data, 8};
+  put_u32(repaired, format_version);
+  repaired.append(data + 12, loss_file_header_bytes - 20);
+  if (const auto version = get_u32(data + 8);
+      version > format_version &&
+      XXH3_64bits(repaired.data(), repaired.size()) != get_u64(data + repaired.size()))
     return newer_format_error(path, "written in format", version, format_version);
   if (XXH3_64bits(data, loss_file_header_bytes - 8) != get_u64(data + loss_file_header_bytes - 8))
     return loaded;

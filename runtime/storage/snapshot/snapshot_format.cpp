@@ -45,7 +45,12 @@ result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::st
   if (bytes.size() < snapshot_header_bytes || get_u64(bytes.data()) != snapshot_magic)
     return failure{errc::corrupted, path + ": offset 0: not a snapshot file"};
   const auto version = get_u32(bytes.data() + 8);
-  if (version > snapshot_format_version)
+  // If the checksum matches with this program's version, then the version field is damaged.
+  std::string repaired{bytes.substr(0, 8)};
+  put_u32(repaired, snapshot_format_version);
+  repaired += bytes.substr(12, checksummed_bytes - 12);
+  if (version > snapshot_format_version &&
+      get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(repaired.data(), repaired.size()))
     return newer_format_error(path, "written in snapshot format", version, snapshot_format_version);
   if (get_u64(bytes.data() + checksummed_bytes) != XXH3_64bits(bytes.data(), checksummed_bytes))
     return failure{errc::corrupted, path + ": offset 0: the snapshot header is damaged"};

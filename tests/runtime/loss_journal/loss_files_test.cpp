@@ -181,6 +181,8 @@ TEST_P(LossFiles, RejectNewerFormats) {
   ASSERT_TRUE(opened);
   const std::byte two[1]{std::byte{2}};
   ASSERT_TRUE((*opened)->write_at(8, two));
+  EXPECT_GT(read_losses(*port, "kv/losses").files.unreadable_bytes, 0u) << "a flipped bit";
+  ASSERT_TRUE((*opened)->write_at(16, two));  // A newer header does not match the old checksum.
   const auto seen = read_losses(*port, "kv/losses");
   ASSERT_EQ(seen.lines.size(), 1u);
   EXPECT_NE(seen.lines[0].find("written in format 2, this program knows up to 1"),

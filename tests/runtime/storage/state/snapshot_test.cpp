@@ -103,6 +103,9 @@ TEST_F(Snapshot, RejectsNewerFormats) {
   auto bytes = content();
   bytes[8] = static_cast<char>(snapshot_format_version + 1);
   write(bytes);
+  EXPECT_EQ(read().error().code, errc::corrupted) << "the checksum shows that a bit has flipped";
+  bytes[40] ^= 1;  // A newer program writes another checksum.
+  write(bytes);
   auto info = read();
   ASSERT_FALSE(info);
   EXPECT_EQ(info.error().code, errc::newer_format);

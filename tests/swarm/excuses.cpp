@@ -102,6 +102,13 @@ void excuses::follow_assignment(group_history& group, const assignment& row,
     if (const auto id = node_id_of(node);
         group.row.involves(id) && !view.find(id) && row != group.row)
       add_to(group, node, loss_cause::disk, duration{});  // The node was removed without a drain.
+  // A replica that has handed over deletes its files, which may have held the second copy.
+  if (!group.is_raft && std::ranges::any_of(group.row.involved_nodes(),
+                                            [&](node_id each) { return !row.involves(each); }))
+    for (auto& [node, replica] : group.replicas) {
+      replica.shared_until = replica.safe_until;
+      replica.awaiting_disks.clear();
+    }
   if (row != group.row) group.row = row;
   group.quorum_copies = std::min({group.quorum_copies, copies_in_majority(row.replicas, view),
                                   copies_in_majority(row.previous, view)});
@@ -143,7 +150,8 @@ void excuses::look_for_copies(group_history& group, const replica_states& runnin
     if (const auto time = take_committed(replica.log_ends, state.commit_index))
       replica.awaiting_disks.push_back(*time);
     if (!group.is_raft && std::ranges::any_of(group.working, [&](const auto& other) {
-          return other != name && running.at(other).entries_digest == state.entries_digest;
+          return other != name && group.row.involves(node_id_of(other)) &&
+                 running.at(other).entries_digest == state.entries_digest;
         }))
       replica.awaiting_disks.push_back(now);
   }

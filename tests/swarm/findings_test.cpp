@@ -444,5 +444,18 @@ TEST(Findings, ALogThatHasLostItsEndElectsNoLeader) {
   expect_no_finding(plan, 12);
 }
 
+// Not fixed yet. A power failure takes messages from the sender that the receiver has handled, and
+// the sender's clock is then set back. The receiver takes its later messages for duplicates.
+TEST(Findings, DISABLED_ASenderThatLosesCommitsAndTimeStillDeliversNewMessages) {
+  auto plan =
+      plan_for("a", {{"service.shop", {{"durability", "'interval'"}, {"sync_interval_ms", "1000"}}},
+                     {"service.depot", {}}});
+  plan.work = {"messages"};
+  plan.length = 6s;
+  plan.faults = {{200ms, lasting, fault_kind::clock_jump, {"a"}, -9e7},
+                 {700ms, 50ms, fault_kind::crash, {"a"}}};
+  expect_no_finding(plan, 6);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -457,5 +457,16 @@ TEST(Findings, DISABLED_ASenderThatLosesCommitsAndTimeStillDeliversNewMessages) 
   expect_no_finding(plan, 6);
 }
 
+// Not fixed yet. A move starts before the group exists, and the files of the joining replica are
+// copied to an initial replica. The other replicas then wait for a group that nobody creates.
+TEST(Findings, DISABLED_AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
+  auto plan = plan_for("abcd", {{"service.shop", {{"partitions", "2"}, {"replicas", "3"}}}});
+  plan.starts_early = true;
+  plan.commands = {{30ms, "remove", 0}};
+  plan.faults = {{0ms, 2500ms, fault_kind::crash, {"d"}},
+                 {1500ms, 100ms, fault_kind::clone, {"a", "c"}}};
+  expect_no_finding(plan, 12);
+}
+
 }  // namespace
 }  // namespace understudy::swarm

@@ -112,7 +112,7 @@ void anti_entropy::record_heartbeat() {
 
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
-  if (group_.assignment.step == move_step::switching || outdated_) return false;
+  if (group_.assignment.step == move_step::switching) return false;
   const auto& applied = store_.records().applied();
   const auto& newest = history_.newest_first().front();
   if (newest.last_index != store_.log().last_index() || newest.durable_vector != applied)

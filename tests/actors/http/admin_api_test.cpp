@@ -29,7 +29,7 @@ TEST_F(AdminApi, ReturnsStatusInTheDocumentedFormat) {
       "\"partitions\":1,\"leader_partitions\":0,\"leaderless_partitions\":0,\"disk_full\":false,"
       "\"peer_disks_full\":false,\"caught_up\":true,\"stored_partitions\":1,\"last_epoch\":0,"
       "\"incomplete\":false,\"electing\":false,\"cannot_commit\":false,\"quorum_lost\":false,"
-      "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0}],"
+      "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0,\"outdated\":false}],"
       "\"version\":\"" +
           std::string{version_string} + "\"");
 }

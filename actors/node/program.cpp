@@ -24,6 +24,7 @@
 #include "actors/status/node_metrics.hpp"
 #include "actors/status/span_exporter.hpp"
 #include "runtime/cluster/node_settings.hpp"
+#include "runtime/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/node/disk_limit.hpp"
@@ -425,6 +426,8 @@ node_program make_program(const app& application, const cluster_config& config,
   return [shared](caf::actor_system& system, const node_ptr& node) {
     const auto complete = with_all_groups(*shared.config, shared.application, *node);
     auto versions = metadata::load_first_view(*node, complete, *shared.schemas);
+    if (!versions && versions.error().code == errc::invalid_config)
+      throw config_error{versions.error().text};
     if (!versions) throw std::runtime_error{versions.error().text};
     node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                     disk_limit::log_reserve_of(complete));

@@ -8,6 +8,7 @@
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/server_screen.hpp"
 #include "runtime/config/program_state.hpp"
+#include "runtime/config/toml_reader.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/net/http/client_credentials.hpp"
 
@@ -198,8 +199,12 @@ int main(int argc, char** argv, const app_factory& make_app) {
     initial.effect_mask = signal_queue::mask_of_other_threads();
     if (parser.is_selected("run")) program_state::current = &initial;
     const auto reset = kj::defer([] { program_state::current = nullptr; });
-    const auto code = dispatch(parser, cli, application, make_app);
-    return code == start_again_code ? start_again(argv, initial) : code;
+    try {
+      const auto code = dispatch(parser, cli, application, make_app);
+      return code == start_again_code ? start_again(argv, initial) : code;
+    } catch (const config_error& refusal) {  // A restart would not help.
+      return report_failure(application.name + ": " + refusal.what(), exit_usage);
+    }
   });
 }
 

@@ -31,11 +31,12 @@ class Shop(Cluster):
         self.wait_until_ready()
         return self
 
-    def refusal_of(self, release, code=2):
+    def refusal_of(self, release, code=2, node="a"):
         self.kill_all()
-        self.start("a", env=os.environ | {"RELEASE": release})
-        assert self.processes["a"].wait(PATIENCE_S) == code, f"{release} was not refused"
-        return self.output("a").splitlines()[-1]
+        self.start(node, env=os.environ | {"RELEASE": release})
+        actual = self.processes[node].wait(PATIENCE_S)
+        assert actual == code, f"{release} exited with {actual}: {self.output(node)}"
+        return self.output(node).splitlines()[-1]
 
     def call(self, path, body=None, node="a"):
         method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": uuid.uuid4().hex})
@@ -108,6 +109,12 @@ class Releases(unittest.TestCase):
         self.assertIn("Paid.status.shipped @3 has changed its number from @2", shop.refusal_of("paid"))
         self.assertIn("Debtless.credit @1 has changed its number from @2", shop.refusal_of("debtless"))
         self.assertEqual(shop.run_release().parcel(), SHIPPED)
+
+    def test_a_refusal_has_the_same_exit_code_before_the_first_view(self):
+        shop = self.enterContext(Shop(nodes="ab"))
+        shop.start("b", env=os.environ | {"RELEASE": "first"})  # Only node a could commit a view.
+        shop.wait_until("the start of b", lambda: "b is up" in shop.output("b"))
+        self.assertIn("has changed its number", shop.refusal_of("paid", node="b"))
 
     def test_a_restore_makes_the_check_of_a_start_and_takes_its_override(self):
         shop = self.shipped_by("first")

@@ -225,6 +225,9 @@ class trial {
 
   void run_majority() {
     end_faults();
+    // A node's last memory report counts while it is down (docs/operate/limits.md).
+    if (cluster_.damage.faults.contains(fault_kind::full_memory))
+      world().run_for(cluster_.config().timing.heartbeat_timeout);
     auto random = choices{plan_.seed}.stream("majority");
     const auto core = fail_minority(cluster_, random);
     if (groups_served_by(cluster_, core).empty() || core.size() == cluster_.members().size())

@@ -70,6 +70,16 @@ void expect_keys_to_survive_a_wrong_clock(const cluster_options& options,
   for (const auto& node : cluster.nodes()) cluster.node(node).clock().jump(2h);
   cluster.advance(3s);
   EXPECT_EQ(run_command(cluster, "a", {"DBSIZE"}), "0");
+  if (acknowledge != acknowledgement::async) return;
+  // No peer can have renewed a key that only node a has, so only the rule for clocks protects it.
+  cluster.node("a").kill();
+  cluster.network().isolate({"a"});
+  cluster.node("a").start();
+  cluster.advance(3s);
+  ASSERT_EQ(run_command(cluster, "a", {"SET", "own", "1", "EX", "3600"}), "OK");
+  cluster.node("a").clock().jump(48h);
+  cluster.advance(15s);
+  EXPECT_EQ(run_command(cluster, "a", {"DBSIZE"}), "1");
 }
 
 TEST(LeaderlessExpiry, OneWrongClockErasesNothingWithQuorums) {

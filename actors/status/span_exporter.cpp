@@ -157,8 +157,8 @@ class span_exporter final : public node_actor {
     node().ports.executor->run_blocking(
         [batch, transport = node().ports.http, url = endpoint_, resource = resource_,
          stop = stop_.get_token()] {
+          if (transport) return batch->send(*transport, url, resource, stop);
           batch->failure = "a simulation has no network; set cluster_options::answer_http";
-          if (transport) batch->send(*transport, url, resource, stop);
         },
         handle(), task{[this, batch] { on_sent(*batch); }});
   }

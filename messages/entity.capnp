@@ -62,6 +62,7 @@ struct StoredMessage {
   retryAtMillis @34 :Int64;  # For an effect: the earliest time of the next attempt.
   errorCode @35 :Text;       # For answer.rejection: see rejected::code().
   trace @36 :Data;           # The trace_context of the span that has sent this work, if it is sampled.
+  process @37 :UInt32;       # Identifies the process that has put the message into its channel, or is 0. See inbox.hpp.
 
   enum Purpose {
     work @0;                 # For a handler of the program.
@@ -191,6 +192,13 @@ struct ChannelPosition {
   createdMillis @1 :Int64;
   bytes @2 :UInt64;          # Tail only: the total size of all messages so far.
   handledCount @3 :UInt64;   # Inbox only: how many messages were handled.
+  senders @4 :List(Sender);  # Inbox only: the last handled message of each recent sending process.
+
+  struct Sender {
+    process @0 :UInt32;      # StoredMessage.process. The first element has 0, for all other processes.
+    number @1 :UInt64;
+    createdMillis @2 :Int64;
+  }
 }
 
 # -- Built-in requests

@@ -9,7 +9,7 @@
 
 namespace understudy {
 
-enum class bug : unsigned char {
+enum class bug : unsigned short {
   none,
 #define MUTANT(name, program, filter) name,
 #include "runtime/mutants.def"

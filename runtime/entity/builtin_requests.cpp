@@ -1,6 +1,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/inbox.hpp"
 #include "runtime/entity/inspection.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
@@ -173,13 +174,11 @@ class outbox_step {
   /// @returns false if the first message must wait.
   template <class Messages>
   bool receive(const std::string& source, const Messages& messages) {
-    small_message_builder position;
-    position.setRoot(*stored_position{outbox_.get(section::inbox, source)});
-    auto inbox = position.getRoot<message::ChannelPosition>();
+    inbox handled{*stored_position{outbox_.get(section::inbox, source)}};
     auto through = reply_.initThrough();
     for (const auto bytes : messages) {
       const stored_message sent{bytes};
-      if (is_after(*sent, inbox) || mutant(bug::message_handled_twice)) {
+      if (!handled.is_duplicate(*sent) || mutant(bug::message_handled_twice)) {
         if (must_yield()) break;
         if (const auto reason = dispatcher_.receive(work_of(source, *sent), *sent);
             !reason.empty()) {
@@ -187,11 +186,9 @@ class outbox_step {
           if (mutant(bug::blocked_message_skipped)) continue;
           break;
         }
-        check_sequence(source, sent->getNumber(), inbox.getNumber());
-        inbox.setNumber(sent->getNumber());
-        inbox.setCreatedMillis(sent->getCreatedMillis());
-        inbox.setHandledCount(inbox.getHandledCount() + 1);
-      } else if (sent->getNumber() > inbox.getNumber() && !owner_.is_multi_writer) {
+        check_sequence(source, sent->getNumber(), handled.last_number());
+        handled.advance(*sent);
+      } else if (sent->getNumber() > handled.last_number() && !owner_.is_multi_writer) {
         events_.push_back(fmt::format(
             "{} ignores message {} from {}, because the message is older than the last handled "
             "message; if the sender was restored from a backup, check its clock",
@@ -203,7 +200,7 @@ class outbox_step {
     }
     // Write even after duplicates only, so that the reply waits until a quorum has their effects.
     if (through.getNumber() == 0) return false;
-    outbox_.put(section::inbox, source, to_bytes(position));
+    outbox_.put(section::inbox, source, handled.to_record());
     return true;
   }
 

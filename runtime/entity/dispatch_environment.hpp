@@ -83,6 +83,8 @@ class dispatch_environment {
 
   /// See entity_host::writer_of().
   virtual std::uint64_t writer() const { return 0; }
+  /// Returns the id by which receivers tell this process from earlier ones (inbox.hpp), or 0.
+  virtual std::uint32_t process() const { return 0; }
   virtual bool is_multi_writer() const { return false; }
   /// Returns the size of the messages that the partition has set aside.
   virtual std::uint64_t aside_bytes() const { return 0; }

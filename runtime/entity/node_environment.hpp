@@ -18,6 +18,10 @@ class node_environment final : public dispatch_environment {
   std::optional<std::uint32_t> partition_of(receiver_name entity,
                                             std::string_view key) const override;
   std::uint64_t writer() const override { return host_.writer_of(owner_, partition_); }
+  /// With several writers, each process has channels of its own.
+  std::uint32_t process() const override {
+    return owner_.is_multi_writer ? 0 : static_cast<std::uint32_t>(host_.incarnation());
+  }
   bool is_multi_writer() const override { return owner_.is_multi_writer; }
   std::uint64_t aside_bytes() const override { return owner_.index.aside_bytes(partition_); }
   std::uint64_t backlog_bytes(const std::string& destination, bool is_effect) const override {

@@ -2,7 +2,6 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/entity/jobs.hpp"
-#include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <fmt/format.h>
@@ -73,7 +72,6 @@ std::string shortened(std::string_view text) {
 }
 
 bool is_after(message::StoredMessage::Reader sent, message::ChannelPosition::Reader last) {
-  if (mutant(bug::restored_sender_ignored)) return sent.getNumber() > last.getNumber();
   return std::pair{sent.getCreatedMillis(), sent.getNumber()} >
          std::pair{last.getCreatedMillis(), last.getNumber()};
 }
@@ -133,6 +131,7 @@ std::string outbox::next_message(section part, const std::string& name,
     sent.setNumber(number);
     sent.setCreatedMillis(created_ms);
     sent.setOffset(offset);
+    sent.setProcess(environment_.process());
     fill(sent);
   });
   put(part, name, serialize<message::ChannelPosition>([&](auto position) {

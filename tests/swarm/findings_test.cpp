@@ -444,9 +444,9 @@ TEST(Findings, ALogThatHasLostItsEndElectsNoLeader) {
   expect_no_finding(plan, 12);
 }
 
-// Not fixed yet. A power failure takes messages from the sender that the receiver has handled, and
-// the sender's clock is then set back. The receiver takes its later messages for duplicates.
-TEST(Findings, DISABLED_ASenderThatLosesCommitsAndTimeStillDeliversNewMessages) {
+// A power failure takes messages from the sender that the receiver has handled, and the sender's
+// clock is then set back. The receiver took its later messages for duplicates.
+TEST(Findings, ASenderThatLosesCommitsAndTimeStillDeliversNewMessages) {
   auto plan =
       plan_for("a", {{"service.shop", {{"durability", "'interval'"}, {"sync_interval_ms", "1000"}}},
                      {"service.depot", {}}});

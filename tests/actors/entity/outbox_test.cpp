@@ -1,5 +1,6 @@
 // Tests the receiver's rules for duplicates and restored senders on a plain map of records.
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/inbox.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "tests/actors/entity/courier_cluster.hpp"
 #include "tests/runtime/service/map_view.hpp"
@@ -9,16 +10,23 @@ namespace {
 
 class Inbox : public testing::Test {
  protected:
-  /// Delivers notes, each given as (number, creation time), and returns the reply's first event.
-  std::string deliver(const std::vector<std::pair<std::uint64_t, std::int64_t>>& notes) {
+  struct note {
+    std::uint64_t number = 0;
+    std::int64_t created_ms = 0;
+    std::uint32_t process = 0;
+  };
+
+  /// Delivers `notes`, and returns the reply's first event.
+  std::string deliver(const std::vector<note>& notes) {
     capnp::MallocMessageBuilder body;
     auto delivery = body.initRoot<us::message::OutboxRequest>().initDeliver();
     delivery.setSource("other/0/0");
     auto listed = delivery.initMessages(static_cast<unsigned>(notes.size()));
     for (unsigned i = 0; i < listed.size(); ++i)
       listed.set(i, us::data_of(us::entities::serialize<us::message::StoredMessage>([&](auto sent) {
-                   sent.setNumber(notes[i].first);
-                   sent.setCreatedMillis(notes[i].second);
+                   sent.setNumber(notes[i].number);
+                   sent.setCreatedMillis(notes[i].created_ms);
+                   sent.setProcess(notes[i].process);
                    sent.initReceiver().setName("sink");
                    sent.getReceiver().setKey(us::data_of("k"));
                    sent.setType(capnp::typeId<Note>());
@@ -54,6 +62,25 @@ TEST_F(Inbox, HandlesTheNewMessagesOfASenderThatWasRestoredFromABackup) {
   deliver({{1, 100}, {2, 200}, {3, 300}});
   EXPECT_THAT(deliver({{1, 100}, {2, 900}}), HasSubstr("other/0 has lost data or was restored"));
   EXPECT_EQ(handled(), 4u);
+}
+
+TEST_F(Inbox, HandlesTheNewMessagesOfASenderThatHasLostCommitsAndTime) {
+  deliver({{1, 100, 7}, {2, 200, 7}, {3, 300, 7}});
+  EXPECT_THAT(deliver({{1, 100, 7}, {2, 100, 9}, {3, 101, 9}}), HasSubstr("other/0 has lost data"));
+  EXPECT_EQ(handled(), 5u);
+  deliver({{2, 200, 7}, {3, 300, 7}});
+  deliver({{2, 100, 9}, {3, 101, 9}});
+  EXPECT_EQ(handled(), 5u);
+}
+
+TEST_F(Inbox, IgnoresTheDuplicatesOfMoreProcessesThanItLists) {
+  std::vector<note> notes;
+  for (std::uint32_t i = 1; i <= 4 * us::entities::inbox::processes_max; ++i) {
+    // Two leaders take turns, one of which restarts each time.
+    notes.push_back({i, 100, i % 2 == 0 ? 1000 : i});
+    EXPECT_EQ(deliver(notes), "");
+    EXPECT_EQ(handled(), i);
+  }
 }
 
 TEST_F(Inbox, ReportsAGapAfterItsOwnRestore) {

@@ -152,6 +152,9 @@ struct Backend {
   votesUp @3 :UInt32 $Json.name("votes_up");
   votesDown @4 :UInt32 $Json.name("votes_down");
   reason @5 :Text;              # The failure that this node's own health check reported.
+  serves @6 :List(Text);     # The DNS names whose answers list the backend.
+  failsOpen @7 :Bool $Json.name("fails_open");
+  # True if a name without a live backend is answered with all its backends, not with SERVFAIL.
 }
 
 enum Role {

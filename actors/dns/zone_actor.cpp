@@ -33,6 +33,7 @@ class zone_actor final : public node_actor {
   void update_zone();
   void update_name_servers();
   void publish_answers();
+  void update_name_gauges() const;
   std::uint32_t next_serial() const;
   bool can_start_serving(const std::vector<health_votes>& votes) const;
   void log_backend_change(std::size_t backend, const health_votes& votes) const;
@@ -44,6 +45,7 @@ class zone_actor final : public node_actor {
   std::vector<std::string> down_reasons_;
   std::vector<bool> healthy_;
   std::vector<metrics::gauge> alive_gauges_;
+  const std::map<std::string, std::vector<std::size_t>> names_ = balanced_names(setup_.zone);
   bool serving_ = false;
   time_point startup_deadline_;
   std::uint64_t sequence_ = 0;
@@ -84,6 +86,10 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   }
   startup_deadline_ = now() + longest + node().timing.heartbeat;
   serial_ = load_serial(*node().ports.disk);
+  node().notices->replace(
+      name(), {{.reason = node().name + " answers SERVFAIL until its first checks have completed",
+                .next_step = "wait for the timeout of the checks",
+                .makes_unready = true}});
   register_as(zone_actor_key());
 }
 
@@ -181,6 +187,18 @@ void zone_actor::update_zone() {
   healthy_ = healthy;
   serial_ = next_serial();
   publish_answers();
+  update_name_gauges();
+  node().notices->replace(name(), {});
+}
+
+void zone_actor::update_name_gauges() const {
+  for (const auto& [served, backends] : names_)
+    node()
+        .metrics
+        ->make_gauge("understudy_name_backends_alive", "Number of healthy backends of the DNS name",
+                     {{"name", served}})
+        .set(static_cast<double>(
+            std::ranges::count_if(backends, [this](std::size_t i) { return healthy_[i]; })));
 }
 
 void zone_actor::update_name_servers() {
@@ -228,8 +246,15 @@ void zone_actor::log_backend_change(std::size_t backend, const health_votes& vot
 void zone_actor::update_backend_table(const std::vector<health_votes>& votes) const {
   std::vector<backend_info> backends;
   for (std::size_t i = 0; i < votes.size(); ++i)
-    backends.push_back({setup_.targets[i].name, votes[i].is_healthy(), view_.local()[i], votes[i],
-                        down_reasons_[i]});
+    backends.push_back({setup_.targets[i].name,
+                        votes[i].is_healthy(),
+                        view_.local()[i],
+                        votes[i],
+                        down_reasons_[i],
+                        {},
+                        setup_.zone.all_down == all_down_policy::answer_all});
+  for (const auto& [served, positions] : names_)
+    for (const auto i : positions) backends[i].serves.push_back(served);
   setup_.table->put(std::move(backends));
 }
 

@@ -10,7 +10,9 @@
 /// When the healthy backends or the name servers change, the actor publishes a new answer table to
 /// the DNS responders. The responders fail all queries until the first table exists. The
 /// actor publishes the first table once every backend has a local or remote check result, or at the
-/// latest after the longest check timeout plus one heartbeat interval.
+/// latest after the longest check timeout plus one heartbeat interval. Until then, the node is not
+/// ready. A dead backend never makes the node unready, because all name servers would drop out
+/// together, and with them the zone's other names.
 
 #include <understudy/config.hpp>
 
@@ -39,6 +41,8 @@ struct backend_info {
   health_votes votes;
   /// The error of the failed health check, if this node sees the backend as down.
   std::string reason;
+  std::vector<std::string> serves = {};  ///< The balanced_names() that list the backend.
+  bool fails_open = false;               ///< True with all_down_policy::answer_all.
 };
 
 /// The backend states that the status API reports. Thread-safe: the zone actor writes the table and

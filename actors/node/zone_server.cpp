@@ -16,10 +16,27 @@ struct responders {
   std::unique_ptr<dns_server> tcp;
 };
 
+/// Returns the checks of `options`, each with the variables that tell a command its backend.
+std::vector<check_target> checks_with_environment(const zone_server_options& options) {
+  auto checks = options.checks;
+  for (std::size_t i = 0; i < checks.size(); ++i) {
+    const auto& each = options.zone.backends[i];
+    auto& variables = checks[i].check.probe.environment;
+    variables.insert(variables.end(), {"UNDERSTUDY_BACKEND=" + each.name,
+                                       "UNDERSTUDY_BACKEND_ADDRESS=" +
+                                           understudy::to_string(endpoint{each.address, each.port}),
+                                       "UNDERSTUDY_BACKEND_IP=" + each.address,
+                                       "UNDERSTUDY_BACKEND_PORT=" + std::to_string(each.port)});
+  }
+  return checks;
+}
+
 }  // namespace
 
 result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr& node,
                                       const endpoint& address, const zone_server_options& options) {
+  if (options.checks.size() != options.zone.backends.size())
+    return failure{errc::invalid_config, "the zone needs exactly one check for each backend"};
   const auto answers = std::make_shared<answer_table_holder>();
   const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
   auto udp = open_dns_udp(address, udp_options, answers, node->metrics);
@@ -32,9 +49,10 @@ result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr&
   auto listeners = std::make_shared<responders>(responders{std::move(*udp), std::move(*tcp)});
   node->ports.log->write(severity::info, "dns_listening",
                          {{"at", understudy::to_string(address)}, {"zone", options.zone.name}});
-  return spawn_zone_actor(system, node,
-                          {options.zone, options.checks, std::make_shared<live_prober>(), answers,
-                           table_of(node->id), std::move(listeners), options.name_server_of});
+  return spawn_zone_actor(
+      system, node,
+      {options.zone, checks_with_environment(options), std::make_shared<live_prober>(), answers,
+       table_of(node->id), std::move(listeners), options.name_server_of});
 }
 
 void zone_server::add_status(const node_context& node, message::NodeStatus::Builder status) {
@@ -48,6 +66,9 @@ void zone_server::add_status(const node_context& node, message::NodeStatus::Buil
     list[i].setVotesUp(static_cast<std::uint32_t>(each.votes.up));
     list[i].setVotesDown(static_cast<std::uint32_t>(each.votes.down));
     list[i].setReason(each.reason);
+    list[i].setFailsOpen(each.fails_open);
+    auto serves = list[i].initServes(static_cast<unsigned>(each.serves.size()));
+    for (unsigned j = 0; j < serves.size(); ++j) serves.set(j, each.serves[j]);
   }
 }
 

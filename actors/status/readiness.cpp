@@ -269,6 +269,8 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
   if (reason.empty()) reason = unserved_reason(view, services);
   if (const auto users = node.current_users(); reason.empty() && users && users->is_pending())
     reason = users_pending_text;
+  for (const auto& each : node.notices->all(node.ports.clock->now()))
+    if (reason.empty() && each.makes_unready) reason = each.reason;
   return reason;
 }
 

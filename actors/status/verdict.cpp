@@ -1,5 +1,6 @@
 #include "actors/status/verdict.hpp"
 
+#include "actors/status/backend_findings.hpp"
 #include "actors/status/key_option.hpp"
 #include "runtime/node/wall_clocks.hpp"
 #include "runtime/service/import_records.hpp"
@@ -361,6 +362,13 @@ void add_split_brains(const cluster_health& health, std::vector<finding>& found)
   }
 }
 
+/// A name without backends comes first, but must not hide an unreachable name server.
+void add_backend_findings(const cluster_health& health, std::vector<finding>& found) {
+  const auto outages = backend_findings(health, health_level::unavailable);
+  found.insert(found.begin(), outages.begin(), outages.end());
+  std::ranges::move(backend_findings(health, health_level::degraded), std::back_inserter(found));
+}
+
 void add_lagging_replicas(const cluster_health& health, std::vector<finding>& found) {
   for (const auto& service : health.services) {
     const auto behind = names_where(health, [&](std::size_t i) {
@@ -622,6 +630,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   add_restore_or_freeze(health, found);
   add_metadata_majority(health, found);
   add_unreachable_nodes(health, found);
+  add_backend_findings(health, found);
   add_split_brains(health, found);
   add_entity_findings(health, false, found);
   // Causes come before their symptoms, such as a full disk before the replicas that lag.
@@ -642,6 +651,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   // A drained node may be stopped, so the dial errors only add the causes.
   found.empty() ? found.push_back(healthy_finding(health)) : add_dial_errors(health, found);
   add_notices(health, true, found);
+  std::ranges::move(backend_findings(health, health_level::healthy), std::back_inserter(found));
   add_entity_findings(health, true, found);
   add_idle_processes(health, found);
   withhold_recovery(health, found);

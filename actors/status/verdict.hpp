@@ -3,10 +3,10 @@
 /// The dashboard and the `status` command show the same verdict. The module performs no I/O.
 ///
 /// A cluster is unavailable if some partition cannot serve a request with the service's default
-/// levels, or if no node holds a singleton or a virtual address. A cluster is degraded if all
-/// partitions serve, but a request has just failed, or a node, a replica or the metadata group
-/// needs attention. A move in progress is healthy, unless it is stuck. A *warning* is a further
-/// finding of the level `healthy`.
+/// levels, if no node holds a singleton or a virtual address, or if a DNS name has no live backend.
+/// A cluster is degraded if all partitions serve, but a request has just failed, or a node, a
+/// replica or the metadata group needs attention. A move in progress is healthy, unless it is
+/// stuck. A *warning* is a further finding of the level `healthy`.
 
 #include "actors/status/cluster_health.hpp"
 

@@ -11,7 +11,9 @@
 ///
 /// Each name server produces an NS record for the zone and an address record for the server.
 
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -71,6 +73,11 @@ struct zone {
 inline std::string absolute_name(const zone& z, std::string_view relative) {
   return relative == apex ? z.name : std::string{relative} + "." + z.name;
 }
+
+/// Returns the fully qualified names whose answers depend on the health of backends, each with the
+/// positions of its backends in `z.backends`. Omits an SRV name that has all backends of its
+/// service.
+std::map<std::string, std::vector<std::size_t>> balanced_names(const zone& z);
 
 /// Returns true if `name` has at most 253 characters and each label consists of 1 to 63 characters
 /// from a-z, 0-9, '-' and '_'. Wildcards are not valid.

@@ -17,6 +17,7 @@ struct notice {
   std::string next_step;
   bool is_warning = false;  ///< A warning leaves the cluster healthy.
   time_point expires_at = time_point::max();
+  bool makes_unready = false;  ///< True if the node cannot serve, and /readyz must say so.
 };
 
 /// Thread-safe.

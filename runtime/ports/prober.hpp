@@ -35,6 +35,8 @@ struct probe_request {
   int status_min = 200;    ///< The lowest HTTP status that counts as healthy.
   int status_max = 399;    ///< The highest HTTP status that counts as healthy.
   std::vector<std::string> command;  ///< The program of a command probe, followed by the arguments.
+  /// Further environment variables of a command probe, in the form NAME=value.
+  std::vector<std::string> environment = {};
 };
 
 /// The outcome of one health check probe.

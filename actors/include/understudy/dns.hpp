@@ -42,7 +42,9 @@ class backend_table;
 struct zone_server_options {
   /// The DNS names for which the server answers queries, and their backends.
   dns::zone zone;
-  /// One health check for each backend of the zone, in the same order.
+  /// One health check for each backend of the zone, in the same order. A command finds its backend
+  /// in the variables UNDERSTUDY_BACKEND, UNDERSTUDY_BACKEND_ADDRESS, UNDERSTUDY_BACKEND_IP and
+  /// UNDERSTUDY_BACKEND_PORT.
   std::vector<check_target> checks;
   /// The maximum rate of UDP responses to one source network. 0 disables the limit.
   std::uint32_t responses_per_second = 10'000;
@@ -61,11 +63,13 @@ class zone_server {
  public:
   /// Opens `address` for UDP and TCP, and spawns the actor that runs the health checks of `node`.
   /// The sockets close when the actor exits. Queries get SERVFAIL until the first results arrive.
-  /// @returns the actor, or an error if the address cannot be opened.
+  /// @returns the actor, or an error if the address cannot be opened, or if the numbers of
+  /// checks and backends differ.
   result<caf::actor> start(caf::actor_system& system, const node_ptr& node, const endpoint& address,
                            const zone_server_options& options);
 
-  /// Sets `status.backends` to the health of each backend, as `node` currently sees it.
+  /// Sets `status.backends` to the health of each backend, as `node` currently sees it. The
+  /// verdict then reports dead backends, and is *unavailable* if a name has no live backend.
   void add_status(const node_context& node, message::NodeStatus::Builder status);
 
  private:

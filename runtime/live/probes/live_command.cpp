@@ -77,8 +77,9 @@ command_result run_command(const command_line& line) {
   return result_of(status);
 }
 
-started_command start_without_output(const std::vector<std::string>& argv) {
-  return start(argv, {}, true);
+started_command start_without_output(const std::vector<std::string>& argv,
+                                     const std::vector<std::string>& environment) {
+  return start(argv, environment, true);
 }
 
 command_result result_of(int status) {

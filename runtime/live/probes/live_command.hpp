@@ -35,8 +35,10 @@ struct started_command {
   owned_socket pidfd;
   std::string error;  ///< The reason why the program could not be started. Empty on success.
 };
-/// Starts a program in the background and discards the program's output.
-started_command start_without_output(const std::vector<std::string>& argv);
+/// Starts a program in the background and discards the program's output. `environment` has
+/// additional variables.
+started_command start_without_output(const std::vector<std::string>& argv,
+                                     const std::vector<std::string>& environment);
 /// Converts a waitpid() status to a command_result.
 command_result result_of(int status);
 

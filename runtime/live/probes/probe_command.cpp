@@ -48,9 +48,9 @@ class command_job final : public probe_job {
 
 }  // namespace
 
-started_probe start_command(const std::vector<std::string>& command) {
-  if (command.empty()) return {nullptr, {false, "the health check command is empty"}};
-  auto running = start_without_output(command);
+started_probe start_command(const probe_request& probe) {
+  if (probe.command.empty()) return {nullptr, {false, "the health check command is empty"}};
+  auto running = start_without_output(probe.command, probe.environment);
   if (!running.error.empty()) return {nullptr, {false, running.error}};
   auto job = std::make_unique<command_job>(std::move(running));
   if (job->descriptor() < 0)

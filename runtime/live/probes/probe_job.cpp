@@ -112,7 +112,7 @@ started_probe start_connection(const probe_request& probe) {
 }  // namespace
 
 started_probe start_probe(const probe_request& probe) {
-  return probe.kind == probe_kind::command ? start_command(probe.command) : start_connection(probe);
+  return probe.kind == probe_kind::command ? start_command(probe) : start_connection(probe);
 }
 
 }  // namespace understudy

@@ -33,6 +33,6 @@ struct started_probe {
 started_probe start_probe(const probe_request& probe);
 
 /// Starts a probe that runs `command`. Defined in probe_command.cpp.
-started_probe start_command(const std::vector<std::string>& command);
+started_probe start_command(const probe_request& probe);
 
 }  // namespace understudy

@@ -254,5 +254,13 @@ TEST(TruncatedResponse, ContainsOnlyTheQuestion) {
   EXPECT_EQ(into[2] & 0x02, 0x02);
 }
 
+TEST(BalancedNames, IncludeAnSrvNameOnlyIfItCanFailAlone) {
+  auto z = sample_zone();
+  EXPECT_THAT(balanced_names(z),
+              ElementsAre(testing::Pair("www.example.test", ElementsAre(0, 1, 2))));
+  z.backends[2].srv = "_https._tcp";
+  EXPECT_THAT(balanced_names(z).at("_https._tcp.www.example.test"), ElementsAre(2));
+}
+
 }  // namespace
 }  // namespace understudy::dns::test

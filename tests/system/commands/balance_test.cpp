@@ -54,7 +54,7 @@ class listener {
 struct Balance : testing::Test {
   test::temporary_directory directory;
   std::string file = directory.path() + "/balance.toml";
-  std::vector<std::uint16_t> ports = understudy::free_ports(7);
+  std::vector<std::uint16_t> ports = understudy::free_ports(10);
   std::map<std::string, std::unique_ptr<listener>> backends;
 
   std::uint16_t dns_port(unsigned node) const { return ports[node]; }
@@ -73,8 +73,8 @@ struct Balance : testing::Test {
     for (unsigned i = 0; i < nodes; ++i) {
       const std::string name(1, static_cast<char>('a' + i));
       out << "[[node]]\nname = \"" << name << "\"\naddress = \"127.0.0.1:" << ports[3 + i]
-          << "\"\ndns = \"" << listens << ":" << dns_port(i) << "\"\ndata = \"" << directory.path()
-          << "/" << name << "\"\n";
+          << "\"\nadmin = \"127.0.0.1:" << ports[7 + i] << "\"\ndns = \"" << listens << ":"
+          << dns_port(i) << "\"\ndata = \"" << directory.path() << "/" << name << "\"\n";
     }
     for (unsigned i = 1; i <= backends_count; ++i)
       out << "[[backend]]\nname = \"web" << i
@@ -107,6 +107,19 @@ struct Balance : testing::Test {
       }
     return std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() -
                                                                  began);
+  }
+  /// Returns the HTTP response of node a, with its status line.
+  std::string get(const std::string& path) const {
+    return test::run("/usr/bin/curl", {"-si", "127.0.0.1:" + std::to_string(ports[7]) + path})
+        .output;
+  }
+  void expect_status(const std::string& text, int exit_code) const {
+    test::run_result last{};
+    EXPECT_TRUE(understudy::test::eventually([&] {
+      last = test::run(balance, {"status", "--config", file});
+      return last.output.find("\n" + text) != std::string::npos;
+    })) << last.output;
+    EXPECT_EQ(last.code, exit_code) << last.output;
   }
   std::unique_ptr<program> start(const std::string& node) const {
     auto started = std::make_unique<program>(
@@ -285,6 +298,60 @@ TEST_F(Balance, OneBrokenHealthCheckerDoesNotEmptyTheZone) {
   std::ofstream{directory.path() + "/dead"};
   // The line continues with "2", or with "3" while the last report from b has not expired.
   EXPECT_TRUE(a->line_with("backend web1 is down: 2 of ")) << a->output();
+}
+
+TEST_F(Balance, TellsACommandWhichBackendItChecks) {
+  const auto script = directory.path() + "/probe";
+  std::ofstream{script} << "#!/bin/sh\n[ \"$UNDERSTUDY_BACKEND $UNDERSTUDY_BACKEND_ADDRESS "
+                           "$UNDERSTUDY_BACKEND_IP $UNDERSTUDY_BACKEND_PORT\" = \"web2 127.0.0.2:"
+                        << ports[6] << " 127.0.0.2 " << ports[6] << "\" ]\n";
+  std::filesystem::permissions(script, std::filesystem::perms::owner_all);
+  write_config(1, 3, "", "type = \"command\"\ncommand = [\"" + script + "\"]");
+  auto node = start("a");
+  wait_for_addresses({"127.0.0.2"});
+}
+
+TEST_F(Balance, ReportsDeadBackendsAndStaysReady) {
+  for (const std::string policy : {"open", "servfail"}) {
+    std::filesystem::remove_all(directory.path() + "/a");
+    for (auto name : {"web1", "web2"}) serve(name);
+    write_config(1, 2, "all_down = \"" + policy + "\"", fast_tcp);
+    auto node = start("a");
+    expect_status("healthy: ", 0);
+    backends.erase("web1");
+    expect_status(
+        "degraded: www.example.test has 1 of 2 backends left, because web1 is down: connection "
+        "refused\n",
+        0);
+    backends.clear();
+    expect_status(std::string{"unavailable: queries for www.example.test get "} +
+                      (policy == "open" ? "only dead backends" : "SERVFAIL") +
+                      ", because web1 and web2 are down; web1: connection refused\n",
+                  1);
+    EXPECT_THAT(get("/readyz"), HasSubstr(" 200 "));
+    EXPECT_THAT(get("/metrics"),
+                HasSubstr("understudy_name_backends_alive{name=\"www.example.test\"} 0"));
+    serve("web2");
+    expect_status("degraded: ", 0);
+  }
+}
+
+// A rolling restart must not stop the next name server while this one answers SERVFAIL.
+TEST_F(Balance, IsNotReadyBeforeItsFirstChecks) {
+  const auto script = directory.path() + "/probe";
+  std::ofstream{script} << "#!/bin/sh\nuntil [ -e $0.go ] || [ ! -e $0 ]; do sleep 0.05; done\n";
+  std::filesystem::permissions(script, std::filesystem::perms::owner_all);
+  write_config(1, 1, "",
+               "type = \"command\"\ninterval_ms = 600000\ntimeout_ms = 600000\ncommand = [\"" +
+                   script + "\"]");
+  auto node = start("a");
+  EXPECT_TRUE(understudy::test::eventually([&] {
+    return get("/readyz").find("a answers SERVFAIL until its first checks") != std::string::npos;
+  }));
+  std::ofstream{script + ".go"};
+  EXPECT_TRUE(understudy::test::eventually(
+      [&] { return get("/readyz").find(" 200 ") != std::string::npos; }));
+  EXPECT_EQ(addresses(), std::set<std::string>{"127.0.0.1"});
 }
 
 /// A zone with several name servers, whose nodes have stored the cluster's settings.

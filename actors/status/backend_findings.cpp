@@ -1,0 +1,124 @@
+#include "actors/status/backend_findings.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+namespace understudy {
+
+namespace {
+
+/// Leaves room for the other findings, and for the cause at the end of a finding.
+constexpr std::size_t backend_findings_max = 5;
+constexpr std::size_t listed_names_max = 4;
+
+/// What the name servers report about the backends of one DNS name.
+struct served_name {
+  std::vector<std::string> backends;
+  std::vector<std::string> down;  ///< The backends that at least one server takes for dead.
+  std::string cause;              ///< The error of a check of the first backend in `down`.
+  std::size_t servers = 0;
+  std::vector<std::string> failing_servers;  ///< The servers that take all backends for dead.
+  bool fails_open = false;
+};
+
+std::string short_list(std::vector<std::string> names) {
+  if (const auto count = names.size(); count > listed_names_max) {
+    names.resize(listed_names_max - 1);
+    names.push_back(fmt::format("{} more", count - names.size()));
+  }
+  return join_names(names);
+}
+
+void add_once(std::vector<std::string>& names, const std::string& name) {
+  if (std::ranges::count(names, name) == 0) names.push_back(name);
+}
+
+/// Adds the report of one name server about the `backends` of a name.
+void add_server(served_name& name, const std::string& server,
+                const std::vector<message::Backend::Reader>& backends) {
+  bool has_live_backend = false;
+  for (const auto each : backends) {
+    add_once(name.backends, each.getName());
+    if (each.getState() != "down") {
+      has_live_backend = true;
+      continue;
+    }
+    add_once(name.down, each.getName());
+    if (name.cause.empty() && each.getName() == name.down.front()) name.cause = each.getReason();
+    name.fails_open = each.getFailsOpen();
+  }
+  ++name.servers;
+  if (!has_live_backend) name.failing_servers.push_back(server);
+}
+
+std::map<std::string, served_name> served_names(const cluster_health& health) {
+  std::map<std::string, served_name> names;
+  for (const auto& node : health.nodes) {
+    std::map<std::string, std::vector<message::Backend::Reader>> reported;
+    for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends())
+      // A node that has just started has no opinion yet.
+      if (each.getVotesUp() > 0 || each.getVotesDown() > 0)
+        for (const auto name : each.getServes()) reported[name].push_back(each);
+    for (const auto& [name, backends] : reported) add_server(names[name], node.name, backends);
+  }
+  return names;
+}
+
+finding name_finding(const std::string& name, const served_name& state) {
+  const bool is_one = state.down.size() == 1;
+  auto down = fmt::format("{} {} down", short_list(state.down), is_one ? "is" : "are");
+  if (!state.cause.empty())
+    down += is_one ? ": " + state.cause : fmt::format("; {}: {}", state.down.front(), state.cause);
+  const auto repair =
+      fmt::format("start or repair {}, or correct the check", short_list(state.down));
+  if (state.failing_servers.empty())
+    return {health_level::degraded,
+            fmt::format("{} has {} of {} backends left, because {}", name,
+                        state.backends.size() - state.down.size(), state.backends.size(), down),
+            repair};
+  const auto* answer = state.fails_open ? "only dead backends" : "SERVFAIL";
+  if (state.failing_servers.size() == state.servers)
+    return {health_level::unavailable,
+            fmt::format("queries for {} get {}, because {}", name, answer, down), repair};
+  const auto servers = short_list(state.failing_servers);
+  return {health_level::degraded,
+          fmt::format("the name servers disagree: queries for {} get {} from {}, for which {}",
+                      name, answer, servers, down),
+          "check the network from " + servers + " to the backends and to the other nodes"};
+}
+
+/// Adds one warning for each node whose failed checks the other nodes outvote.
+void add_outvoted_checks(const cluster_health& health, std::vector<finding>& found) {
+  for (const auto& node : health.nodes) {
+    std::vector<std::string> backends;
+    std::string cause;
+    for (const auto each : node.status.value_or(message::NodeStatus::Reader{}).getBackends()) {
+      if (each.getLocal() != "down" || each.getState() == "down") continue;
+      if (backends.empty()) cause = each.getReason();
+      backends.push_back(each.getName());
+    }
+    if (!backends.empty())
+      found.push_back({health_level::healthy,
+                       fmt::format("the check of {} passes on other nodes, but fails on {}: {}",
+                                   short_list(backends), node.name, cause),
+                       "check the network from " + node.name + " to the backends"});
+  }
+}
+
+}  // namespace
+
+std::vector<finding> backend_findings(const cluster_health& health, health_level level) {
+  std::vector<finding> found;
+  if (level == health_level::healthy)
+    add_outvoted_checks(health, found);
+  else
+    for (const auto& [name, state] : served_names(health))
+      if (!state.down.empty()) found.push_back(name_finding(name, state));
+  std::erase_if(found, [level](const finding& each) { return each.level != level; });
+  found.resize(std::min(found.size(), backend_findings_max));
+  return found;
+}
+
+}  // namespace understudy

@@ -56,6 +56,14 @@ struct Heartbeat {
   unheard @6 :List(UInt64);  # The nodes whose heartbeats the sender does not receive.
   unheardBy @7 :List(UInt64);  # The nodes whose heartbeats list the sender in `unheard`.
   times @8 :Times;
+  addresses @9 :List(AddressReport);  # The services whose addresses the sender is not fit to hold.
+
+  struct AddressReport {
+    # See runtime/cluster/address_table.hpp.
+    service @0 :Text;
+    fitness @1 :UInt8;
+    reason @2 :Text;
+  }
 
   struct Times {
     # See actors/health/speed_monitor.hpp. All values are microseconds.

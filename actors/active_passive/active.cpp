@@ -295,6 +295,8 @@ class active_actor final : public role_base {
 
   void acquire_addresses() {
     vip().acquire(held_until_, handle(), [this](const status& released) {
+      // An attempt that came too late says nothing about the interface.
+      if (group().on_acquire && now() < held_until_) group().on_acquire(released);
       if (is_ending() || released) return;
       view().campaign_not_before = now() + std::chrono::seconds{1};
       // Another program may have added the addresses to this interface.

@@ -1,10 +1,14 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 
+#include "actors/active_passive/address_fitness.hpp"
 #include "actors/active_passive/role_supervisor.hpp"
+#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 
@@ -12,46 +16,148 @@ namespace understudy {
 
 namespace {
 
+using active_passive::role;
 using active_passive::role_changed;
 using active_passive::selection;
 using active_passive::selection_changed;
 
+/// The outcome of an attempt to add the addresses.
+struct acquire_finished {
+  status outcome;
+};
+
 /// Selects this node for the virtual IPs exactly while the local replica leads the service. The
 /// actor sends selection_changed to the role supervisor of the virtual IP group, and repeats the
-/// message on every role_changed, to update a restarted role supervisor.
+/// message on every role_changed, to update a restarted role supervisor. It also publishes the
+/// node's fitness in the address_table, and reports the nodes that could not take over.
 class leader_watcher final : public node_actor {
  public:
-  leader_watcher(caf::actor_config& config, node_ptr node, std::string service, std::string group)
+  leader_watcher(caf::actor_config& config, node_ptr node, std::string service,
+                 const active_passive::group& group)
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
-        group_(std::move(group)) {
-    select(this->node().leaders->find(replica_key(service_)));
-  }
+        group_(group.name),
+        vip_(group.vip),
+        interval_(group.timing.heartbeat),
+        judge_(first_hold_timeouts * this->node().timing.election_timeout_min),
+        leader_(this->node().leaders->find(replica_key(service_))) {}
 
   const char* name() const override { return "leader watch"; }
 
  protected:
   caf::behavior make_behavior() override {
     node().leaders->subscribe(replica_key(service_), handle());
+    tick();
     return serve({}, {[this](const partition_leader& current) {
-                        select(current);
-                        notify_supervisor();
+                        leader_ = current;
+                        update();
                       },
                       [this](const role_changed& change) {
                         active_passive::update_role_metrics(*node().metrics, change);
+                        role_ = change;
+                        update();
                         notify_supervisor();
+                      },
+                      [this](const acquire_finished& attempt) {
+                        if (attempt.outcome)
+                          judge_.record_success();
+                        else
+                          judge_.record_failure(attempt.outcome.error().text, now());
+                        update();
                       }});
   }
 
  private:
-  void select(const partition_leader& current) {
-    const auto suffix = " leads " + service_ + ", epoch " + to_string(current.epoch);
-    if (current.leader == node().id)
-      selection_ = {true, "this node" + suffix};
-    else if (current.leader.is_none())
-      selection_ = {false, "no leader of " + service_ + " is known"};
-    else
-      selection_ = {false, node().name_of(current.leader) + suffix};
+  static constexpr int first_hold_timeouts = 10;
+
+  /// Follows the hold-down times and the reports of the other nodes.
+  void tick() {
+    update();
+    after(interval_, [this] { tick(); });
+  }
+
+  void update() {
+    judge_.set_obstacle(find_obstacle(), now());
+    node().address_reports->set(node().id, service_, judge_.report(now()));
+    const auto holders = possible_holders();
+    if (std::exchange(selection_, select(holders)) != selection_) notify_supervisor();
+    report(holders);
+  }
+
+  std::string find_obstacle() const {
+    if (!vip_->is_link_up()) return "the network link is down";
+    // All nodes of a new cluster wait for the first view, which is no reason to move the leader.
+    const bool is_kept_out = role_.new_role == role::ineligible && !node().view()->is_provisional;
+    return is_kept_out ? role_.reason : "";
+  }
+
+  bool has_single_leader() const {
+    const auto cluster = node().view();
+    const auto placement = cluster->placements.find(service_);
+    return placement == cluster->placements.end() || placement->second.kind == group_kind::raft;
+  }
+
+  /// Returns the replicas that the configuration allows to hold the addresses.
+  std::vector<node_id> possible_holders() const {
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(service_, 0);
+    auto nodes = row == nullptr ? std::vector<node_id>{} : row->replicas;
+    std::erase_if(nodes, [&, is_raft = has_single_leader()](node_id each) {
+      const auto* known = cluster->find(each);
+      return known == nullptr || known->is_witness ||
+             (is_raft && raft::rules::priority_of(each, cluster->priorities) == 0);
+    });
+    return nodes;
+  }
+
+  address_report report_of(node_id id) const { return node().address_reports->of(id, service_); }
+
+  /// A Raft leader that is unfit transfers its leadership. With several writers, any replica can
+  /// serve the clients, so a fitter replica takes only the addresses from the first one.
+  selection select(const std::vector<node_id>& holders) const {
+    if (leader_.leader.is_none()) return {false, "no leader of " + service_ + " is known"};
+    auto chosen = leader_.leader;
+    if (!has_single_leader())
+      for (const auto each : holders)
+        if (node().links->is_running(each) && report_of(each).fitness < report_of(chosen).fitness)
+          chosen = each;
+    const auto subject = chosen == node().id ? "this node" : node().name_of(chosen);
+    return {chosen == node().id,
+            chosen == leader_.leader
+                ? subject + " leads " + service_ + ", epoch " + to_string(leader_.epoch)
+                : subject + " stands in for " + node().name_of(leader_.leader)};
+  }
+
+  /// Returns why the node `id` could not take the addresses, or an empty string if it could.
+  std::string problem_of(node_id id) const {
+    const auto& name = node().name_of(id);
+    if (!node().links->is_running(id)) return name + " is unreachable";
+    const auto [fitness, reason] = report_of(id);
+    if (fitness < address_fitness::doubtful) return {};
+    return name +
+           (fitness == address_fitness::unfit ? " cannot hold it: "
+                                              : " failed to add it last time: ") +
+           reason;
+  }
+
+  /// Each node reports its own problem, and the holder reports that it has no standby.
+  void report(std::vector<node_id> holders) const {
+    constexpr auto advice =
+        "repair the interface; a node that failed to add the address counts again after a restart";
+    std::vector<notice> notices;
+    if (std::erase(holders, node().id) > 0 &&
+        report_of(node().id).fitness >= address_fitness::doubtful)
+      notices.push_back(
+          {"the address of " + service_ + " is at risk, because " + problem_of(node().id), advice,
+           /*is_warning=*/true});
+    std::vector<std::string> problems;
+    for (const auto each : holders)
+      if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
+    if (role_.new_role == role::active && !holders.empty() && problems.size() == holders.size())
+      notices.push_back({fmt::format("no standby could take over the address of {}, because {}",
+                                     service_, fmt::join(problems, "; ")),
+                         advice});
+    node().notices->replace(group_, std::move(notices));
   }
 
   void notify_supervisor() {
@@ -61,6 +167,11 @@ class leader_watcher final : public node_actor {
 
   std::string service_;
   std::string group_;
+  std::shared_ptr<vip_manager> vip_;
+  duration interval_;
+  active_passive::fitness_judge judge_;
+  partition_leader leader_;
+  role_changed role_;
   selection selection_;
 };
 
@@ -85,8 +196,10 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
   spec.children = {{.name = "leader watch",
                     .start =
                         [node, group, service](caf::actor_system& actors) {
-                          group->listener =
-                              actors.spawn<leader_watcher>(node, service, group->name);
+                          group->listener = actors.spawn<leader_watcher>(node, service, *group);
+                          group->on_acquire = [watcher = group->listener](const status& outcome) {
+                            post(watcher, acquire_finished{outcome});
+                          };
                           return group->listener;
                         }},
                    {.name = "role supervisor", .start = [node, group](caf::actor_system& actors) {

@@ -1,6 +1,5 @@
 #pragma once
-/// Virtual IPs that follow the leader of a service (failover = "active-passive" with replication =
-/// "leader-follower").
+/// Virtual IPs that follow the leader of a service (failover = "active-passive").
 ///
 /// The service's nodes also form an active-passive group. A node needs the group's lease to hold
 /// the addresses, so two nodes never hold the addresses at the same time. The service's leader
@@ -9,6 +8,10 @@
 /// A node that loses the leadership releases the addresses and hands over to the new leader. If a
 /// leader crashes, the new leader takes over after the lease has expired. See election_rules.hpp
 /// and lease_rules.hpp for the rules.
+///
+/// A node that cannot hold the addresses says so in its heartbeats (address_fitness.hpp). A leader
+/// then transfers its leadership to a fitter node (leader_balancer.hpp). A service with several
+/// writers has no leadership to transfer, so only its addresses move.
 
 #include "runtime/config/address_config.hpp"
 #include "runtime/node/context.hpp"

@@ -97,6 +97,8 @@ struct group {
   fence_function fence;  ///< Null if fencing is not configured.
   /// Called when this node becomes active, before the addresses are added. May be null.
   std::function<void(const activation&)> on_activation;
+  /// Called with the outcome of each attempt to add the addresses. May be null.
+  std::function<void(const status&)> on_acquire;
   /// The table in which the group publishes which peers are alive. May be null.
   std::shared_ptr<node_status_table> node_table;
   caf::actor listener;  ///< The actor that receives role_changed on every role change. May be null.

@@ -232,11 +232,34 @@ void heartbeat_monitor::check_clocks(time_point time) {
   for (const auto& target : nodes_) skew_monitor_.check(target.identity);
 }
 
+void write_address_reports(const address_table::node_reports& reports,
+                           message::Heartbeat::Builder out) {
+  if (reports.empty()) return;
+  auto list = out.initAddresses(static_cast<unsigned>(reports.size()));
+  for (unsigned i = 0; const auto& [service, report] : reports) {
+    list[i].setService(service);
+    list[i].setFitness(static_cast<std::uint8_t>(report.fitness));
+    list[i++].setReason(report.reason);
+  }
+}
+
+address_table::node_reports read_address_reports(message::Heartbeat::Reader heartbeat,
+                                                 const cluster_view& view) {
+  constexpr std::size_t reason_bytes_max = 200;
+  address_table::node_reports reports;
+  for (const auto each : heartbeat.getAddresses())
+    if (const std::string service = each.getService(); view.placements.contains(service))
+      reports[service] = {std::min(address_fitness{each.getFitness()}, address_fitness::unfit),
+                          std::string{each.getReason()}.substr(0, reason_bytes_max)};
+  return reports;
+}
+
 void heartbeat_monitor::send_heartbeats() {
   ++sequence_;
   const auto unheard = unheard_nodes();
   const auto deaf = node().links->reporters_deaf_to(node().id);
   const auto report = node().memory ? node().memory->report() : memory_report{};
+  const auto addresses = node().address_reports->all_of(node().id);
   const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
     builder.setSequence(sequence_);
     speed_monitor_.write(to, builder.initTimes());
@@ -253,6 +276,7 @@ void heartbeat_monitor::send_heartbeats() {
       auto list = builder.initUnheardBy(static_cast<unsigned>(deaf.size()));
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, deaf[i].value);
     }
+    write_address_reports(addresses, builder);
     if (!node().memory) return;
     auto memory = builder.initMemory();
     memory.setLimitBytes(report.limit);
@@ -300,6 +324,7 @@ void heartbeat_monitor::poll_resources() {
 
 void heartbeat_monitor::forget_reports(node_id of) {
   node().links->forget(of);
+  node().address_reports->replace(of, {});
   if (node().disk_space) node().disk_space->forget_peer(of);
 }
 
@@ -323,6 +348,7 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
       unheard.push_back(each.id);
   node().links->record(target.identity.id, std::move(unheard),
                        members_of(heartbeat.getUnheardBy()));
+  node().address_reports->replace(target.identity.id, read_address_reports(heartbeat, *view_));
   if (node().disk_space)
     node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
   if (!node().memory || !heartbeat.hasMemory()) return;

@@ -13,7 +13,8 @@
 ///
 /// Heartbeats also carry the sender's room in memory and on disk, and the nodes that it does not
 /// hear, from which the monitor derives the cut links (link_table.hpp). They measure the round
-/// trips too (speed_monitor.hpp).
+/// trips too (speed_monitor.hpp), and report the virtual addresses that the sender cannot hold
+/// (address_table.hpp).
 ///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// After such a pause, the monitor suspects no node until timing.heartbeat_timeout has passed.

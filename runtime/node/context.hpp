@@ -7,6 +7,7 @@
 
 #include "messages/ids.hpp"
 #include "runtime/caf/systems.hpp"
+#include "runtime/cluster/address_table.hpp"
 #include "runtime/cluster/cluster_identity.hpp"
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/cluster/link_table.hpp"
@@ -73,6 +74,8 @@ struct node_context {
   std::shared_ptr<link_table> links = std::make_shared<link_table>();
   /// The round trips and sync times of the nodes.
   std::shared_ptr<speed_table> speeds = std::make_shared<speed_table>();
+  /// How fit the nodes are to hold virtual addresses. Only the event loop accesses the table.
+  std::shared_ptr<address_table> address_reports = std::make_shared<address_table>();
   /// The conditions that the node's actors add to its status.
   std::shared_ptr<notice_board> notices = std::make_shared<notice_board>();
   /// The recent failures of the requests that entered at this node.

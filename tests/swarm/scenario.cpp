@@ -154,6 +154,9 @@ scenario draw_scenario(choices& draw) {
     plan.slow_leader = draw.pick<std::optional<fault_kind>>(
         "slow_leader", {}, {fault_kind::slow_disk, fault_kind::slow_links, fault_kind::lossy_links},
         0.6);
+  plan.unplugs_holder = !plan.starts_early && std::ranges::any_of(config.services, [](auto& each) {
+    return each.addresses.has_value();
+  }) && draw.on("unplugged_holder");
   plan.trigger = draw.pick("trigger", fault_trigger::time,
                            {fault_trigger::log_record, fault_trigger::acknowledgement}, 0.6);
   for (const auto& each : workload::kinds(config))
@@ -202,6 +205,7 @@ std::string to_string(const scenario& plan) {
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
   if (plan.has_restless_clocks) text += "the clocks advance with each reading\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";
+  if (plan.unplugs_holder) text += "the holder of the address loses its link to the clients\n";
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   if (plan.absence)
     text += fmt::format("then {} s pass, and links come up {} ms late\n", plan.absence->length / 1s,

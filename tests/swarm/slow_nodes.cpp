@@ -55,6 +55,27 @@ std::string find_staying_leader(deployment& cluster, fault_kind kind) {
   return problem;
 }
 
+std::string find_unmoved_address(deployment& cluster) {
+  const auto holders = cluster.addresses.holders();
+  for (const auto& each : holders) cluster.addresses.set_link_up(each, false);
+  const auto view = cluster.view();
+  const auto service = std::ranges::find_if(cluster.config().services,
+                                            [](auto& each) { return each.addresses.has_value(); });
+  const auto is_successor = [&](node_id id) {
+    return std::ranges::count(holders, view->find(id)->name) == 0 && !view->find(id)->is_witness &&
+           (service->replication != replication_pattern::leader_follower ||
+            raft::rules::priority_of(id, view->priorities) > 0);
+  };
+  if (std::ranges::none_of(view->find_assignment(service->name, 0)->replicas, is_successor))
+    return {};
+  return cluster.await(
+      [&]() -> std::string {
+        const auto now = cluster.addresses.holders();
+        return now.size() == 1 && now != holders ? "" : "no connected node has taken the address";
+      },
+      30s);
+}
+
 std::string find_slow_node(deployment& cluster) {
   for (const auto& name : cluster.reachable())
     for (const auto& other : cluster.members())

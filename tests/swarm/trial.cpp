@@ -92,12 +92,14 @@ class trial {
   void run() {
     if (!plan_.starts_early) run_calm();
     if (plan_.slow_leader) run_slow_leader();
+    if (plan_.unplugs_holder) require("address", find_unmoved_address(cluster_));
     if (!plan_.slow_leader && plan_.faults.empty() && plan_.disk_slowdowns.empty())
       forbid_slow_nodes();
     run_storm();
     if (std::ranges::count(plan_.faults, lasting, &fault::lasts) > 0) check_truth();
     if (plan_.absence) run_absence();
     if (plan_.heals_majority_first && !plan_.faults.empty()) run_majority();
+    for (const auto& name : world().nodes()) cluster_.addresses.set_link_up(name, true);
     heal();
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     check_truth();

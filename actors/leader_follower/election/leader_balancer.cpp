@@ -113,17 +113,39 @@ bool has_preferred_leader(const group& spec) {
   return !spec.partition.is_sole() || !spec.priorities().empty();
 }
 
+/// Returns true if the voter `node` runs, and may become the leader.
+bool is_possible_leader(const role_base& self, node_id node) {
+  return !self.configuration().is_witness(node) && self.group().priority(node) > 0 &&
+         self.node().links->is_running(node);
+}
+
 /// Marks the voters that reach fewer nodes than the best voter that may lead.
 void mark_cut_off_voters(const role_base& self, rules::assigned_order& order) {
   const auto& links = *self.node().links;
   if (!links.has_cut_links()) return;
   auto fewest = UINT_MAX;
   for (const auto node : self.configuration().voters())
-    if (!self.configuration().is_witness(node) && self.group().priority(node) > 0 &&
-        links.is_running(node))
-      fewest = std::min(fewest, links.cut_links(node));
+    if (is_possible_leader(self, node)) fewest = std::min(fewest, links.cut_links(node));
   for (const auto node : self.configuration().voters())
     if (links.cut_links(node) > fewest) order.departures[node] = rules::departure::cut_off;
+}
+
+/// Marks the voters that are less fit to hold the virtual addresses than the best voter that may
+/// lead. If no voter can hold them, none is marked, and the leader stays.
+void mark_voters_without_address(const role_base& self, rules::assigned_order& order) {
+  const auto& reports = *self.node().address_reports;
+  if (reports.is_empty()) return;
+  const auto fitness_of = [&](node_id node) {
+    const auto fitness = reports.of(node, self.group().service.name()).fitness;
+    // Only an attempt can end the doubt about a node, so a leader stays until it has failed.
+    const bool may_try = node == self.node().id && fitness != address_fitness::unfit;
+    return may_try ? address_fitness::fit : fitness;
+  };
+  auto best = address_fitness::unfit;
+  for (const auto node : self.configuration().voters())
+    if (is_possible_leader(self, node)) best = std::min(best, fitness_of(node));
+  for (const auto node : self.configuration().voters())
+    if (fitness_of(node) > best) order.departures[node] = rules::departure::no_address;
 }
 
 void mark_slow_voters(const role_base& self, rules::assigned_order& order) {
@@ -158,6 +180,7 @@ rules::assigned_order assigned_order_of(const role_base& self) {
     if (each.membership != node_membership::active)
       order.departures[each.id] = rules::departure::draining;
   mark_cut_off_voters(self, order);
+  mark_voters_without_address(self, order);
   const auto* assigned = view->find_assignment(spec.service.name(), spec.partition.index);
   if (assigned == nullptr) return order;
   if (view->priorities.empty() || view->placements.at(spec.service.name()).replication_factor != 0)

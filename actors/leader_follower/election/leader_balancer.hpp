@@ -5,7 +5,8 @@
 /// Each partition has a preference order of the voters, which every node computes identically. The
 /// order follows these criteria, from the strongest to the weakest:
 /// 1. Active nodes come first, then nodes with a slow disk or lossy links (speed_rules.hpp), then
-///    draining nodes, then nodes with more cut links than another voter (link_table.hpp), and
+///    draining nodes, then nodes with more cut links than another voter (link_table.hpp), then
+///    nodes that are less fit to hold the service's virtual addresses (address_table.hpp), and
 ///    retiring replicas last. Such a leader hands over without delay, even if an operator has
 ///    chosen that leader.
 /// 2. A higher election priority comes first. Nodes with priority 0 never lead. Among equal
@@ -49,7 +50,7 @@ using priority_map = std::map<node_id, unsigned>;
 unsigned priority_of(node_id node, const priority_map& priorities);
 
 /// How urgently a node should give up its leadership.
-enum class departure : std::uint8_t { none, impaired, draining, cut_off, retiring };
+enum class departure : std::uint8_t { none, impaired, draining, cut_off, no_address, retiring };
 
 /// The criteria of the leader order that come from a partition's assignment and from measurements.
 struct assigned_order {

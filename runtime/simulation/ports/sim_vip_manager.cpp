@@ -41,6 +41,9 @@ class sim_vip_manager final : public vip_manager {
     if (until <= ports_.clock->now())
       return reply(std::move(receiver), std::move(callback),
                    failure{errc::io_failed, "the address lifetime has already expired"});
+    if (tracker_.failing_.contains(node_))
+      return reply(std::move(receiver), std::move(callback),
+                   failure{errc::io_failed, "the kernel rejects the address"});
     tracker_.latest_hold_[node_] = tracker_.holds_.size();
     tracker_.holds_.push_back({node_, tracker_.now(), virtual_time(until), false});
     reply(std::move(receiver), std::move(callback), done{});
@@ -85,7 +88,7 @@ class sim_vip_manager final : public vip_manager {
       address[i] = static_cast<unsigned char>(id >> (8 * i));
     return address;
   }
-  bool is_link_up() const override { return true; }
+  bool is_link_up() const override { return !tracker_.disconnected_.contains(node_); }
 
  private:
   bool is_alive() const {
@@ -130,6 +133,19 @@ std::shared_ptr<vip_manager> vip_tracker::make_manager(const node_ptr& node) {
 
 void vip_tracker::inject_event(const std::string& node, const vip_event& event) {
   if (const auto manager = managers_[node].lock()) manager->inject_event(event);
+}
+
+void vip_tracker::set_link_up(const std::string& node, bool is_up) {
+  if (is_up ? disconnected_.erase(node) == 0 : !disconnected_.insert(node).second) return;
+  inject_event(node, is_up ? vip_event{vip_event_kind::link_up, "the network link is up"}
+                           : vip_event{vip_event_kind::link_down, "the network link is down"});
+}
+
+void vip_tracker::set_acquire_fails(const std::string& node, bool fails) {
+  if (fails)
+    failing_.insert(node);
+  else
+    failing_.erase(node);
 }
 
 std::vector<std::string> vip_tracker::holders() const {

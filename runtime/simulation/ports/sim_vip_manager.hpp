@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,11 @@ class vip_tracker {
   /// Delivers a network interface event to the actor on `node` that watches the node's virtual IP
   /// addresses through the vip_manager.
   void inject_event(const std::string& node, const vip_event& event);
+  /// Connects or disconnects the interface of `node` that holds the addresses. The state outlasts a
+  /// restart, and does not affect the links between the nodes.
+  void set_link_up(const std::string& node, bool is_up);
+  /// Makes each attempt of `node` to add the addresses fail, or succeed again.
+  void set_acquire_fails(const std::string& node, bool fails);
 
   /// Returns the sorted names of the nodes that currently hold the virtual IP addresses.
   std::vector<std::string> holders() const;
@@ -78,6 +84,8 @@ class vip_tracker {
   /// virtual IP addresses.
   std::map<std::string, std::size_t> latest_hold_;
   std::map<std::string, std::weak_ptr<sim_vip_manager>> managers_;
+  std::set<std::string> disconnected_;
+  std::set<std::string> failing_;
 };
 
 }  // namespace understudy

@@ -7,6 +7,7 @@
 #include "tests/support/soak.hpp"
 
 #include <caf/send.hpp>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -112,6 +113,128 @@ TEST_P(LeaderAddress, IsReleasedWhenLeaderReplicaCrashes) {
       },
       1s));
   ASSERT_TRUE(cluster.settles());
+}
+
+using testing::HasSubstr;
+
+/// Returns the notices of `name`, which the verdict lists. Each starts with its level.
+std::string notices_of(vip_cluster& cluster, const std::string& name) {
+  std::string text;
+  for (const auto& each : cluster.nodes().node(name).context()->notices->all({}))
+    text += (each.is_warning ? "warning: " : "degraded: ") + each.reason + "\n";
+  return text;
+}
+
+/// Runs until one node has been the only holder for a second, and returns that node.
+std::string steady_holder(vip_cluster& cluster, duration limit = 5s) {
+  std::string last;
+  auto since = cluster.nodes().now();
+  const bool is_steady = cluster.nodes().advance_until(
+      [&] {
+        if (std::exchange(last, cluster.holder()) != last) since = cluster.nodes().now();
+        return !last.empty() && cluster.nodes().now() - since >= 1s;
+      },
+      limit);
+  return is_steady ? last : "";
+}
+
+/// The nodes still reach each other, so only the address shows the fault.
+class UnfitNode : public ::testing::TestWithParam<std::tuple<replication_pattern, bool>> {
+ protected:
+  vip_cluster cluster{{.seed = test_seed(), .replication = std::get<0>(GetParam())},
+                      std::get<1>(GetParam())};
+  const std::string first = steady_holder(cluster, 10s);
+};
+INSTANTIATE_TEST_SUITE_P(Patterns, UnfitNode,
+                         testing::Combine(testing::Values(replication_pattern::leader_follower,
+                                                          replication_pattern::leader_leader,
+                                                          replication_pattern::leaderless),
+                                          testing::Bool()));
+
+TEST_P(UnfitNode, GivesWayWhenItsLinkIsDown) {
+  const auto pulled_at = cluster.nodes().now();
+  cluster.tracker().set_link_up(first, false);
+  const auto second = steady_holder(cluster);
+  ASSERT_THAT(second, testing::Not(testing::AnyOf("", first)));
+  EXPECT_LT(cluster.tracker().longest_gap(pulled_at, cluster.nodes().now()), 500ms);
+  EXPECT_THAT(notices_of(cluster, first),
+              testing::EndsWith(first + " cannot hold it: the network link is down\n"));
+  EXPECT_EQ(notices_of(cluster, second), "");
+
+  cluster.tracker().set_link_up(second, false);
+  const auto third = steady_holder(cluster);
+  ASSERT_THAT(third, testing::Not(testing::AnyOf("", first, second)));
+  EXPECT_THAT(
+      notices_of(cluster, third),
+      testing::AllOf(HasSubstr("degraded: no standby could take over the address of"),
+                     HasSubstr(first + " cannot hold it"), HasSubstr(second + " cannot hold it")));
+  cluster.tracker().set_link_up(second, true);
+  cluster.nodes().advance(500ms);
+  EXPECT_EQ(notices_of(cluster, third), "");
+}
+
+TEST_P(UnfitNode, IsAvoidedAfterARestartWithoutItsLink) {
+  cluster.tracker().set_link_up(first, false);
+  for (const auto& name : cluster.nodes().nodes()) cluster.nodes().node(name).crash();
+  for (const auto& name : cluster.nodes().nodes()) cluster.nodes().node(name).start();
+  EXPECT_THAT(steady_holder(cluster, 10s), testing::Not(testing::AnyOf("", first)));
+}
+
+TEST_P(UnfitNode, GivesWayWhenAddingTheAddressFailsAndIsNotTriedAgain) {
+  cluster.tracker().set_acquire_fails(first, true);
+  cluster.tracker().inject_event(first, {vip_event_kind::removed, "the address was removed"});
+  ASSERT_THAT(steady_holder(cluster), testing::Not(testing::AnyOf("", first)));
+  const auto takeovers = cluster.log_count(" is active, epoch");
+  cluster.nodes().advance(10s);
+  EXPECT_EQ(cluster.log_count(" is active, epoch"), takeovers);
+  EXPECT_THAT(notices_of(cluster, first), HasSubstr("last time: the kernel rejects the address"));
+}
+
+TEST_P(UnfitNode, StaysWhileAllLinksAreDown) {
+  for (const auto& name : cluster.nodes().nodes()) cluster.tracker().set_link_up(name, false);
+  cluster.nodes().advance(2s);
+  const auto elections = cluster.log_count(" role=leader ");
+  cluster.nodes().advance(10s);
+  EXPECT_EQ(cluster.log_count(" role=leader "), elections);
+  cluster.tracker().set_link_up(other_than(first), true);
+  EXPECT_EQ(steady_holder(cluster), other_than(first));
+}
+
+TEST_P(UnfitNode, IsTriedAgainAfterAllNodesHaveFailed) {
+  for (const auto& name : cluster.nodes().nodes()) cluster.tracker().set_acquire_fails(name, true);
+  cluster.tracker().inject_event(first, {vip_event_kind::removed, "the address was removed"});
+  cluster.nodes().advance(15s);
+  // Each node has been tried a few times, and is now held down for longer than this phase.
+  const auto elections = cluster.log_count(" role=leader ");
+  cluster.nodes().advance(10s);
+  EXPECT_LE(cluster.log_count(" role=leader ") - elections, 3u);
+  cluster.tracker().set_acquire_fails(other_than(first), false);
+  EXPECT_EQ(steady_holder(cluster, 120s), other_than(first));
+}
+
+TEST(UnfitLeader, OutranksAPriorityAndAnOperator) {
+  vip_cluster cluster{{.seed = test_seed(), .priorities = {{"a", 9}, {"c", 0}}}};
+  ASSERT_TRUE(cluster.held_by("a", 10s));
+  cluster.tracker().set_link_up("a", false);
+  ASSERT_EQ(steady_holder(cluster), "b");
+  EXPECT_THAT(notices_of(cluster, "b"), HasSubstr("no standby")) << "c may not lead";
+  (void)cluster.nodes().transfer_leadership("a");
+  ASSERT_TRUE(cluster.settles());
+  EXPECT_EQ(cluster.holder(), "b");
+  cluster.tracker().set_link_up("a", true);
+  EXPECT_TRUE(cluster.held_by("a", 20s));
+}
+
+TEST(UnfitLeader, CountsAgainOnceAnOperatorHasLetItSucceed) {
+  vip_cluster cluster{{.seed = test_seed()}};
+  const auto first = steady_holder(cluster, 10s);
+  cluster.tracker().set_acquire_fails(first, true);
+  cluster.tracker().inject_event(first, {vip_event_kind::removed, "the address was removed"});
+  cluster.nodes().advance(5s);
+  cluster.tracker().set_acquire_fails(first, false);
+  ASSERT_TRUE(cluster.nodes().transfer_leadership(first));
+  EXPECT_EQ(steady_holder(cluster), first);
+  EXPECT_EQ(notices_of(cluster, first), "");
 }
 
 struct sweep {

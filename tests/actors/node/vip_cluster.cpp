@@ -9,14 +9,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-node_program make_node_program(bool lease, vip_tracker& tracker) {
+node_program make_node_program(const cluster_options& cluster, bool lease, vip_tracker& tracker) {
   app application{.name = "counter", .services = {counter_service()}, .frontends = {}};
-  auto config = simulated_config();
-  service_config options{.name = "counter", .failover = failover_pattern::active_passive};
+  auto config = simulated_config("counter", cluster);
+  auto& options = config.services.front();
+  options.failover = failover_pattern::active_passive;
   options.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
   options.addresses->uses_lease = lease;
   options.addresses->drift_ppm = 55'000;  // The fault plans let clocks drift by up to 5 %.
-  config.services.push_back(options);
   return make_program(application, config, [&tracker](const node_ptr& node, const std::string&) {
     return tracker.make_manager(node);
   });
@@ -25,7 +25,7 @@ node_program make_node_program(bool lease, vip_tracker& tracker) {
 }  // namespace
 
 vip_cluster::vip_cluster(cluster_options options, bool lease)
-    : nodes_(options, make_node_program(lease, tracker_), "counter") {
+    : nodes_(options, make_node_program(options, lease, tracker_), "counter") {
   tracker_.attach(nodes_.world());
   if (lease)
     nodes_.world().add_check("one holder", [this] { return tracker_.check_single_holder(); });

@@ -12,7 +12,8 @@
 
 namespace understudy::test {
 
-kv_hosts::kv_hosts(const std::string& interface, const std::string& replication)
+kv_hosts::kv_hosts(const std::string& interface, const std::string& replication,
+                   bool separate_network)
     : probed_hosts({"a", "b", "c"}) {
   std::array<char, 32> name{"/tmp/kv-hosts-XXXXXX"};
   directory_ = ::mkdtemp(name.data());
@@ -21,11 +22,13 @@ kv_hosts::kv_hosts(const std::string& interface, const std::string& replication)
   file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[service.kv]\n"
        << "failover = \"active-passive\"\nreplication = \"" << replication << "\"\n"
        << "addresses = [\"" << address << "/24\"]\ninterface = \"" << interface << "\"\n\n";
+  if (separate_network) net().add_second_switch();
+  const std::string subnet = separate_network ? "10.78.0." : "10.77.0.";
   int number = 0;
   for (const auto& host : hosts()) {
     const auto n = std::to_string(++number);
-    file << "[[node]]\nname = \"" << host << "\"\naddress = \"10.77.0." << n
-         << ":7101\"\nadmin = \"10.77.0." << n << ":8101\"\nredis = \"0.0.0.0:" << redis_port
+    file << "[[node]]\nname = \"" << host << "\"\naddress = \"" << subnet << n
+         << ":7101\"\nadmin = \"" << subnet << n << ":8101\"\nredis = \"0.0.0.0:" << redis_port
          << "\"\ndata = \"" << directory_ << "/" << host << "\"\n\n";
   }
 }

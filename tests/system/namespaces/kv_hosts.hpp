@@ -14,9 +14,10 @@ class kv_hosts : public probed_hosts {
   static constexpr int redis_port = 6379;
 
   /// Writes the configuration. `interface` names the interface that holds the virtual address on
-  /// every host.
+  /// every host. With `separate_network`, the nodes talk to each other over a second switch.
   explicit kv_hosts(const std::string& interface = "e0",
-                    const std::string& replication = "leader-follower");
+                    const std::string& replication = "leader-follower",
+                    bool separate_network = false);
   ~kv_hosts();
 
   const std::string& config() const { return config_; }

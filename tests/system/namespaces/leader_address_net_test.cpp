@@ -118,6 +118,32 @@ TEST_F(LeaderAddressHosts, LeaderlessWritesContinueAfterLinkFailureAndNoneIsLost
   EXPECT_EQ(client.lost(), std::set<int>{});
 }
 
+// The nodes talk over a second network, so the holder stays connected to them.
+TEST_F(LeaderAddressHosts, AddressLeavesANodeWhoseCableToTheClientsIsPulled) {
+  for (const auto* replication : {"leader-follower", "leaderless"}) {
+    SCOPED_TRACE(replication);
+    kv_hosts hosts{"e0", replication, /*separate_network=*/true};
+    hosts.start_all();
+    const netns_guard in_namespace{hosts.net(), "client"};
+    writer client;
+    for (int pulled = 0; pulled < 2; ++pulled) {
+      ASSERT_TRUE(client.write(10)) << "no node took over";
+      std::string holder;
+      ASSERT_TRUE(hosts.eventually([&] { return !(holder = hosts.holder()).empty(); }));
+      hosts.net().set_link_up(holder, false);
+    }
+    ASSERT_TRUE(client.write(10)) << "the last node did not take over";
+    EXPECT_EQ(client.lost(), std::set<int>{});
+    std::printf("%s: longest time without a write %.0f ms\n", replication, client.longest_gap_ms());
+    const netns_guard at_node{hosts.net(), "a"};
+    std::string status;
+    EXPECT_TRUE(hosts.eventually([&] {
+      run_command({KV_PROGRAM, "status", "--config", hosts.config()}, &status);
+      return status.find("degraded: no standby could take over the address of kv") != status.npos;
+    })) << status;
+  }
+}
+
 TEST_F(LeaderAddressHosts, NodeWithMissingInterfaceDoesNotStart) {
   kv_hosts hosts{"nope0"};
   const netns_guard in_namespace{hosts.net(), "a"};

@@ -16,6 +16,7 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
       receiver_(std::move(receiver)),
       object_(std::move(object)) {
   object_->self_ = this;
+  object_->scope_ = &scope_;
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
   object_->start_context_ = start;
   // Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
@@ -33,6 +34,7 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
 
 void actor_host::on_exit() {
   node_actor::on_exit();
+  scope_.close();
   object_.reset();
   transport_.reset();
 }

@@ -7,6 +7,7 @@
 
 #include <understudy/plain_actor.hpp>
 
+#include "actors/client/actor_scope.hpp"
 #include "actors/client/actor_transport.hpp"
 
 #include <functional>
@@ -46,6 +47,7 @@ class actor_host : public node_actor {
   receiver_info receiver_;
   const char* label_ = intern_handler_label("actor " + receiver_.name);
   std::optional<actor_transport> transport_;
+  actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
 };

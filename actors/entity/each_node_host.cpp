@@ -56,9 +56,8 @@ class each_node_host final : public actor_host {
 
 caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
                              const receiver_info& receiver, std::shared_ptr<actor> object,
-                             call_transport* transport) {
-  return system.spawn<each_node_host>(node, receiver, std::move(object), singleton_context{},
-                                      transport);
+                             call_transport* transport, const singleton_context& start) {
+  return system.spawn<each_node_host>(node, receiver, std::move(object), start, transport);
 }
 
 }  // namespace understudy::detail

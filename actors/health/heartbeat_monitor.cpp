@@ -28,9 +28,6 @@ constexpr milliseconds early_silence_min{100};
 /// The local pauses that can excuse one silence of a peer. The loop reads its links in between.
 constexpr int excusing_pauses_max = 16;
 
-/// Twice the longest interval at which a node dials a peer that has just started.
-constexpr duration cut_link_delay_min = std::chrono::seconds{2};
-
 constexpr auto alive_metric = "understudy_node_alive";
 
 struct monitored_node {
@@ -42,6 +39,7 @@ struct monitored_node {
   node_state state = node_state::unknown;
   std::uint64_t version = 0;
   std::string reason;
+  status_cause cause = status_cause::none;
   std::uint64_t incarnation = 0;        ///< 0 until the first heartbeat arrives.
   std::uint64_t ended_incarnation = 0;  ///< The last incarnation that left or was replaced.
   /// Until this time, heartbeats of `ended_incarnation` are ignored as delayed.
@@ -53,10 +51,20 @@ struct monitored_node {
   metrics::gauge alive_gauge;
 };
 
-struct status_watcher {
-  caf::actor actor;
-  bool early;
-};
+node_status_changed status_of(const monitored_node& target, status_cause cause) {
+  return {.node = target.identity.id,
+          .state = target.state,
+          .version = target.version,
+          .reason = target.reason,
+          .cause = cause,
+          .name = target.identity.name,
+          .incarnation = target.incarnation};
+}
+
+void notify_watcher(const watch_nodes& watch, const node_status_changed& change) {
+  if (!watch.on_change) return post(watch.watcher, change);
+  post(watch.watcher, task{[f = watch.on_change, change] { f(change); }});
+}
 
 class heartbeat_monitor final : public node_actor {
  public:
@@ -84,11 +92,11 @@ class heartbeat_monitor final : public node_actor {
   void on_heartbeat(monitored_node& target, std::uint64_t incarnation);
   void on_leave(node_id from, std::uint64_t incarnation);
   void end_incarnation(monitored_node& target, time_point time);
-  void set_state(monitored_node& target, node_state state, std::string reason,
-                 bool process_ended = false);
+  void set_state(monitored_node& target, node_state state, status_cause cause, std::string reason);
   void on_link_down(const link_down& down);
-  void notify_early(const monitored_node& target, node_state state, const char* reason,
-                    bool process_ended = false);
+  void notify_early(const monitored_node& target, node_state state, status_cause cause,
+                    const char* reason);
+  void notify_membership(const node_status_changed& change);
   void publish(const monitored_node& target);
   void add_watcher(const watch_nodes& watch);
   void send_leave();
@@ -98,7 +106,7 @@ class heartbeat_monitor final : public node_actor {
   phi_accrual::options detector_options_;
   view_ptr view_ = node().view();  ///< The view that `nodes_` reflects.
   std::vector<monitored_node> nodes_;
-  std::vector<status_watcher> watchers_;
+  std::vector<watch_nodes> watchers_;
   std::uint64_t last_version_ = 0;
   std::uint64_t sequence_ = 0;
   time_point tick_due_;
@@ -137,6 +145,15 @@ void heartbeat_monitor::follow_view() {
   for (const auto& target : nodes_)
     if (has_left(target)) forget(target);
   std::erase_if(nodes_, has_left);
+  for (const auto& target : nodes_) {
+    const auto* before = previous->find(target.identity.id);
+    const auto* after = view_->find(target.identity.id);
+    // A view from the configuration file does not know when the nodes have joined.
+    if (!before || !after || previous->is_provisional || before->joined_at == after->joined_at)
+      continue;
+    notify_membership(status_of(target, status_cause::removal));
+    notify_membership(status_of(target, status_cause::none));
+  }
   for (const auto& other : view_->nodes) add(other);
 }
 
@@ -154,9 +171,11 @@ void heartbeat_monitor::forget(const monitored_node& target) {
   node().ports.busy_heartbeat->set_incarnation(other.id, 0);
   skew_monitor_.forget(other);
   speed_monitor_.forget(other);
-  const node_status_changed change{other.id, node_state::suspected, ++last_version_,
-                                   "was removed from the cluster"};
-  for (const auto& each : watchers_) post(each.actor, change);
+  auto change = status_of(target, status_cause::removal);
+  change.state = node_state::suspected;
+  change.version = ++last_version_;
+  change.reason = "was removed from the cluster";
+  for (const auto& each : watchers_) notify_watcher(each, change);
 }
 
 void heartbeat_monitor::add(const peer& other) {
@@ -166,12 +185,18 @@ void heartbeat_monitor::add(const peer& other) {
       alive_metric, "1 if the failure detector considers the node alive, else 0",
       {{"node", other.name}});
   publish(nodes_.back());
+  notify_membership(status_of(nodes_.back(), status_cause::none));
+}
+
+void heartbeat_monitor::notify_membership(const node_status_changed& change) {
+  for (const auto& each : watchers_)
+    if (each.on_change) notify_watcher(each, change);
 }
 
 caf::behavior heartbeat_monitor::make_behavior() {
   set_down_handler([this](const caf::down_msg& down) {
     std::erase_if(watchers_,
-                  [&](const status_watcher& w) { return w.actor.address() == down.source; });
+                  [&](const watch_nodes& w) { return w.watcher.address() == down.source; });
   });
   set_exit_handler([this](const caf::exit_msg& exit) {
     if (!exit.reason) return;
@@ -299,7 +324,7 @@ std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
 void heartbeat_monitor::check_links(time_point time) {
   node().links->record(node().id, unheard_nodes());
   if (node().links->update(time,
-                           std::max<duration>(node().timing.heartbeat_timeout, cut_link_delay_min)))
+                           std::max<duration>(node().timing.heartbeat_timeout, first_contact_time)))
     post(node().registry->find(partition_manager_key()), conditions_changed{});
 }
 
@@ -394,12 +419,13 @@ void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) 
     const bool unusual = silence >= early_silence_min && phi >= early_phi;
     if (unusual && on_schedule_since_ <= time - silence &&
         !std::exchange(target.suspected_early, true))
-      notify_early(target, node_state::unknown, "has missed heartbeats");
+      notify_early(target, node_state::unknown, status_cause::silence, "has missed heartbeats");
     return;
   }
   auto elapsed = target.last_contact ? time - *target.last_contact : silence;
   auto ms = std::chrono::duration_cast<milliseconds>(elapsed).count();
-  set_state(target, node_state::suspected, silence_reason + std::to_string(ms) + " ms");
+  set_state(target, node_state::suspected, status_cause::silence,
+            "sent no heartbeat for " + std::to_string(ms) + " ms");
 }
 
 void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incarnation) {
@@ -419,13 +445,13 @@ void heartbeat_monitor::on_heartbeat(monitored_node& target, std::uint64_t incar
   if (table_) table_->record_contact(target.identity.id, time);
   const bool suspected_early = std::exchange(target.suspected_early, false);
   if (restarted)
-    set_state(target, node_state::alive, "was restarted", true);
+    set_state(target, node_state::alive, status_cause::restart, "was restarted");
   else if (target.state == node_state::unknown)
-    set_state(target, node_state::alive, "is reachable");
+    set_state(target, node_state::alive, status_cause::heartbeat, "is reachable");
   else if (target.state == node_state::suspected)
-    set_state(target, node_state::alive, "is reachable again");
+    set_state(target, node_state::alive, status_cause::heartbeat, "is reachable again");
   else if (suspected_early)
-    notify_early(target, node_state::alive, "is reachable again");
+    notify_early(target, node_state::alive, status_cause::heartbeat, "is reachable again");
 }
 
 void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
@@ -433,7 +459,7 @@ void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
   if (target == nullptr || incarnation == 0 || target->incarnation != incarnation) return;
   end_incarnation(*target, now());
   if (target->state == node_state::alive)
-    set_state(*target, node_state::suspected, "has shut down");
+    set_state(*target, node_state::suspected, status_cause::shutdown, "has shut down");
 }
 
 // Ignores the heartbeats of the ended incarnation for one timeout, because some may still be in
@@ -445,10 +471,11 @@ void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time)
   node().ports.busy_heartbeat->set_incarnation(target.identity.id, 0);
 }
 
-void heartbeat_monitor::set_state(monitored_node& target, node_state state, std::string reason,
-                                  bool process_ended) {
+void heartbeat_monitor::set_state(monitored_node& target, node_state state, status_cause cause,
+                                  std::string reason) {
   target.state = state;
   target.suspected_early = false;
+  target.cause = cause;
   target.reason = std::move(reason);
   target.version = ++last_version_;
   if (node().memory && state != node_state::alive) node().memory->on_peer_down(target.identity.id);
@@ -459,9 +486,7 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, std:
       severity::event,
       target.identity.name + " " + target.reason + " (seen from " + node().name + ")",
       {{"event", state == node_state::alive ? "node_alive" : "node_suspected"}});
-  for (const auto& each : watchers_)
-    post(each.actor, node_status_changed{target.identity.id, target.state, target.version,
-                                         target.reason, process_ended});
+  for (const auto& each : watchers_) notify_watcher(each, status_of(target, cause));
 }
 
 /// Handles a closed or refused connection. The kernel closes the connections of a dead process
@@ -471,38 +496,42 @@ void heartbeat_monitor::on_link_down(const link_down& down) {
   auto* target = find(down.node);
   if (target == nullptr || target->state != node_state::alive) return;
   if (down.refused)
-    set_state(*target, node_state::suspected, "is gone (its port refuses connections)", true);
+    set_state(*target, node_state::suspected, status_cause::connection,
+              "is gone (its port refuses connections)");
   else if (!std::exchange(target->suspected_early, true))
-    notify_early(*target, node_state::unknown, "has closed its connection", true);
+    notify_early(*target, node_state::unknown, status_cause::connection,
+                 "has closed its connection");
 }
 
 void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,
-                                     const char* reason, bool process_ended) {
+                                     status_cause cause, const char* reason) {
   node().ports.log->write(
       severity::info, "node_suspicion_changed",
       {{"peer", target.identity.name}, {"state", to_string(state)}, {"reason", reason}});
+  auto change = status_of(target, cause);
+  change.state = state;
+  change.reason = reason;
   for (const auto& each : watchers_)
-    if (each.early)
-      post(each.actor,
-           node_status_changed{target.identity.id, state, target.version, reason, process_ended});
+    if (each.early) notify_watcher(each, change);
 }
 
 void heartbeat_monitor::publish(const monitored_node& target) {
   if (table_)
     table_->put({target.identity.id, target.identity.name, target.state, target.version,
-                 target.reason, target.last_contact});
+                 target.reason, target.last_contact, target.cause});
 }
 
 void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
   const auto& watcher = watch.watcher;
   if (!watcher) return;
-  if (std::ranges::find(watchers_, watcher, &status_watcher::actor) == watchers_.end()) {
-    watchers_.push_back({watcher, watch.early});
+  const auto is_same = [&](const watch_nodes& other) {
+    return other.watcher == watcher && !other.on_change && !watch.on_change;
+  };
+  if (std::ranges::none_of(watchers_, is_same)) {
+    watchers_.push_back(watch);
     monitor(watcher);
   }
-  for (const auto& target : nodes_)
-    post(watcher,
-         node_status_changed{target.identity.id, target.state, target.version, target.reason});
+  for (const auto& target : nodes_) notify_watcher(watch, status_of(target, status_cause::none));
 }
 
 void heartbeat_monitor::send_leave() {

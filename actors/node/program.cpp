@@ -3,6 +3,7 @@
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/backup/backup_agent.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/client/job_runner.hpp"
 #include "actors/cluster/metadata_group.hpp"
 #include "actors/cluster/node_announcer.hpp"
 #include "actors/cluster/view_agent.hpp"
@@ -194,6 +195,11 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
       }))
     children.push_back({.name = "actor proxy",
                         .start = start_with(entities::spawn_actor_proxy, node, plan->node_table)});
+  if (!plan->application.actors.empty())
+    children.push_back(
+        {.name = "job runner",
+         .start = start_with(detail::spawn_job_runner, node, entities::effects_drain_timeout),
+         .drain_timeout = entities::effects_drain_timeout + seconds{1}});
   if (has_entities)
     children.push_back({.name = "watch hub", .start = start_with(entities::spawn_watch_hub, node)});
   return children;

@@ -56,7 +56,7 @@ void add_recently_heard(message::NodeStatus::Builder out, const node_context& no
   const auto since = view.now - 3 * node.timing.heartbeat_timeout - redial_time;
   std::vector<std::string> names;
   for (const auto& each : view.peers)
-    if (each.reason.starts_with(silence_reason) && each.last_contact && *each.last_contact > since)
+    if (each.cause == status_cause::silence && each.last_contact && *each.last_contact > since)
       names.push_back(each.name);
   if (!names.empty())
     write_names(names, out.initRecentlyHeard(static_cast<unsigned>(names.size())));

@@ -1,8 +1,12 @@
 #include "actors/testkit/actor_harness.hpp"
 
 #include "actors/client/actor_transport.hpp"
+#include "actors/client/job_runner.hpp"
 #include "actors/entity/actor_proxy.hpp"
+#include "actors/testkit/scripted_nodes.hpp"
 #include "runtime/simulation/simulation.hpp"
+
+#include <caf/send.hpp>
 
 #include <stdexcept>
 
@@ -10,41 +14,83 @@
 
 namespace understudy::detail {
 
+namespace {
+
+/// Keeps the texts of actor::log(), and passes all records on.
+class log_line_recorder final : public log_sink {
+ public:
+  log_line_recorder(std::shared_ptr<log_sink> next, std::shared_ptr<std::vector<std::string>> lines)
+      : next_(std::move(next)), lines_(std::move(lines)) {}
+
+  void write(severity level, std::string_view text,
+             std::initializer_list<log_field> fields) override {
+    for (const auto& each : fields)
+      if (text == "actor_log" && each.name == "text") lines_->push_back(each.value);
+    next_->write(level, text, fields);
+  }
+
+ private:
+  std::shared_ptr<log_sink> next_;
+  std::shared_ptr<std::vector<std::string>> lines_;
+};
+
+}  // namespace
+
 actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> object,
-                             std::string node)
-    : receiver_(std::move(receiver)), node_(std::move(node)) {
-  simulation_ = std::make_unique<simulation>(
-      simulation_options{.nodes = {node_}, .auto_start = false},
-      [this, object](caf::actor_system& system, const node_ptr& context) {
-        const auto spawned = spawn_plain_actor(system, context, receiver_, object, this);
-        // A call and the coroutine that awaits it own each other.
-        spawned->attach_functor([this] {
-          for (const auto& each : std::exchange(started_calls_, {}))
-            if (const auto started = each.lock()) started->drop_callback();
-        });
-        return spawned;
-      });
+                             const alone_options& options)
+    : receiver_(std::move(receiver)),
+      node_(options.node),
+      simulation_(std::make_unique<simulation>(simulation_options{.nodes = {node_}},
+                                               spawn_scripted_nodes)) {
+  set_job_duration(options.job_duration);
+  for (const auto& name : options.other_nodes) change_node(name, node_change::reachable);
   auto& host = simulation_->node(node_);
-  run_simulation([&] { host.start(); });
+  host.spawn([](caf::actor_system& system, const node_ptr& context) {
+    return spawn_job_runner(system, context, {});
+  });
   host.spawn([](caf::actor_system& system, const node_ptr& context) {
     return entities::spawn_actor_proxy(system, context, std::make_shared<node_status_table>());
   });
+  run_simulation([&] {
+    host.spawn([&](caf::actor_system& system, const node_ptr& context) {
+      return tested_ = spawn_tested_actor(system, *context, std::move(object), options.start);
+    });
+  });
+}
+
+caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_context& node,
+                                             std::shared_ptr<actor> object,
+                                             const singleton_context& start) {
+  const auto context = std::make_shared<node_context>(node);
+  context->ports.log = std::make_shared<log_line_recorder>(node.ports.log, log_lines_);
+  auto spawned = spawn_plain_actor(system, context, receiver_, std::move(object), this, start);
+  spawned->attach_functor([this, &system](const caf::error& reason) {
+    if (reason != caf::exit_reason::user_shutdown) failure_ = exit_reason_text(system, reason);
+    // A call and the coroutine that awaits it own each other.
+    for (const auto& each : std::exchange(started_calls_, {}))
+      if (const auto started = each.lock()) started->drop_callback();
+  });
+  return spawned;
 }
 
 actor_harness::~actor_harness() = default;
 
 std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
-                                                std::shared_ptr<capnp::MessageBuilder> body) {
+                                                std::shared_ptr<capnp::MessageBuilder> body,
+                                                std::chrono::milliseconds timeout) {
+  check_timeout(timeout);
   auto result = std::make_shared<call_state>([this](call_state& awaited) {
     run_simulation([&] {
-      (void)simulation_->run_until([&] { return awaited.is_complete(); }, std::chrono::minutes{1});
+      (void)simulation_->run_until([&] { return awaited.is_complete(); }, 2 * call_timeout_max);
     });
   });
-  run_in_actor([this, type, body, result] {
-    post(simulation_->node(node_).context()->registry->find(actor_proxy_key()),
+  auto& host = simulation_->node(node_);
+  const auto send = [&] {
+    post(host.context()->registry->find(actor_proxy_key()),
          call_actor{node_, receiver_.name, type, body,
-                    [result](call_outcome ended) { result->complete(std::move(ended)); }});
-  });
+                    [result](call_outcome ended) { result->complete(std::move(ended)); }, timeout});
+  };
+  is_running_ ? send() : run_simulation([&] { host.call(send); });
   return result;
 }
 
@@ -52,9 +98,36 @@ void actor_harness::advance(duration length) {
   run_simulation([&] { simulation_->run_for(length); });
 }
 
+void actor_harness::set_job_duration(duration length) {
+  simulation_->set_job_duration(length);
+}
+
+void actor_harness::change_node(const std::string& name, node_change change) {
+  if (name == node_) throw std::invalid_argument{"the actor's own node " + name + " never changes"};
+  auto& host = simulation_->node(node_);
+  const auto send = [&] { post(host.root(), scripted_node_change{name, change}); };
+  is_running_ ? send() : run_simulation([&] { host.call(send); });
+}
+
+void actor_harness::stop() {
+  run_simulation([&] {
+    simulation_->node(node_).call(
+        [&] { caf::anon_send_exit(tested_, caf::exit_reason::user_shutdown); });
+  });
+}
+
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
   started_calls_.push_back(result);
+  try {
+    check_timeout(request.options.timeout);
+  } catch (const rejected& e) {
+    run_in_actor([result, text = std::string{e.what()}] {
+      result->complete(call_outcome::rejected(message::Reason::MALFORMED, text, {}));
+    });
+    return result;
+  }
+  schedule_timeout(result, request.options);
   const auto respond = [this, result](bool is_done, const std::string& content,
                                       const std::string& code) {
     run_in_actor([result, is_done, content, code] {
@@ -77,24 +150,33 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
   };
 }
 
+void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
+                                     const submit_options& options) {
+  const auto& node = *simulation_->node(node_).context();
+  const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(
+      options.timeout.count() > 0 ? options.timeout : node.timing.request_timeout);
+  const call_outcome ended{options.read_only ? outcome_kind::rejected : outcome_kind::unknown,
+                           message::Reason::TIMED_OUT,
+                           "request timed out after " + std::to_string(timeout.count()) +
+                               " ms: the probe has not responded"};
+  node.ports.clock->after(timeout, tested_, task{[call, ended] { call->complete(ended); }});
+}
+
 void actor_harness::run_in_actor(std::function<void()> f) {
-  auto& host = simulation_->node(node_);
-  const auto send = [&] {
-    post(host.context()->registry->find(entities::plain_actor_key(receiver_.name)), task{f});
-  };
+  const auto send = [&] { post(tested_, task{f}); };
   if (is_running_) return send();
-  run_simulation([&] {
-    if (host.running()) host.call(send);
-  });
+  run_simulation([&] { simulation_->node(node_).call(send); });
 }
 
 void actor_harness::run_simulation(const std::function<void()>& step) {
   is_running_ = true;
   const auto done = kj::defer([this] { is_running_ = false; });
   step();
+  simulation_->run_for({});
+  if (const auto failure = std::exchange(failure_, std::nullopt))
+    throw actor_failure{"the actor " + receiver_.name + " has failed: " + *failure};
   if (const auto& host = simulation_->node(node_); !host.running())
-    throw std::runtime_error{"the actor " + receiver_.name +
-                             " has terminated: " + host.exit_message()};
+    throw actor_failure{"a handler of the actor " + receiver_.name + " has not returned"};
 }
 
 }  // namespace understudy::detail

@@ -1,47 +1,86 @@
 #pragma once
 /// Runs one plain actor on a single simulated node, for understudy::alone. The actor's timers, and
-/// CAF's, follow virtual time. Every call and watch of the actor goes to a probe.
+/// CAF's, follow virtual time. Every call and watch of the actor goes to a probe. The node runs the
+/// real job runner, and scripted_nodes in place of the heartbeat monitor.
 
 #include <understudy/plain_actor.hpp>
 
 #include "actors/testkit/probe_state.hpp"
 
 #include <memory>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 namespace understudy {
+
 class simulation;
-}
+
+/// The surroundings in which `alone` starts a plain actor.
+struct alone_options {
+  /// The name of the actor's node.
+  std::string node = "a";
+  /// The other nodes of the cluster, all of which are reachable at first.
+  std::vector<std::string> other_nodes = {};
+  /// The virtual time that each job takes. See alone::set_job_duration().
+  duration job_duration = {};
+  /// What actor::start_context() returns.
+  singleton_context start = {};
+};
+
+/// Thrown by the function of `alone` during which the plain actor has failed. The text contains
+/// the actor's exception.
+class actor_failure : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+}  // namespace understudy
 
 namespace understudy::detail {
 
 class actor_harness final : private call_transport {
  public:
-  /// Starts `object` on a node with the name `node`. This constructor and all functions that run
-  /// the actor throw std::runtime_error if the actor terminates.
-  actor_harness(receiver_info receiver, std::shared_ptr<actor> object, std::string node);
+  /// Starts `object`. This constructor and all functions that run the actor throw actor_failure if
+  /// the actor fails. The public functions implement those of `alone` with the same names.
+  actor_harness(receiver_info receiver, std::shared_ptr<actor> object,
+                const alone_options& options);
   ~actor_harness() override;
 
   /// Passes a request to the actor, and runs the actor until it is idle.
-  std::shared_ptr<call_state> call(std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body);
+  std::shared_ptr<call_state> call(std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
+                                   std::chrono::milliseconds timeout);
   void advance(duration length);
+  void set_job_duration(duration length);
+  void change_node(const std::string& name, node_change change);
+  void stop();
   probe_table& probes() { return probes_; }
+  const std::vector<std::string>& log_lines() const { return *log_lines_; }
 
  private:
   std::shared_ptr<call_state> start_call(call_request request) override;
   void start_watch(std::shared_ptr<watch_state> watch) override;
+  caf::actor spawn_tested_actor(caf::actor_system& system, const node_context& node,
+                                std::shared_ptr<actor> object, const singleton_context& start);
+  /// Ends `call` after the timeout of `options`, unless the probe has responded by then.
+  void schedule_timeout(const std::shared_ptr<call_state>& call, const submit_options& options);
   /// Runs `f` in the actor's context.
   void run_in_actor(std::function<void()> f);
-  /// Runs `step`, which lets the simulation run, and then checks that the actor is still alive.
+  /// Runs `step`, which lets the simulation run, and then all that is due at the current time.
+  /// Throws actor_failure if the actor has failed meanwhile.
   void run_simulation(const std::function<void()>& step);
 
   receiver_info receiver_;
   std::string node_;
   probe_table probes_;
   std::vector<std::weak_ptr<call_state>> started_calls_;
-  bool is_running_ = false;  ///< True while the simulation is running actors.
+  std::shared_ptr<std::vector<std::string>> log_lines_ =
+      std::make_shared<std::vector<std::string>>();
+  std::optional<std::string> failure_;  ///< The failure that the test has not been told yet.
+  bool is_running_ = false;             ///< True while the simulation is running actors.
   std::unique_ptr<simulation> simulation_;
+  caf::actor tested_;
 };
 
 }  // namespace understudy::detail

@@ -4,7 +4,8 @@
 ///
 /// An actor subscribes with post(monitor, watch_nodes{self}). The monitor immediately sends one
 /// node_status_changed per other node, and another message on every change. Readers such as the
-/// status page can instead query the node_status_table that the monitor maintains.
+/// status page can instead query the node_status_table that the monitor maintains. Applications
+/// and frontends subscribe through a node_watcher (runtime/node/node_watcher.hpp).
 ///
 /// The monitor increments a version number whenever the state of any node changes. Versions order
 /// the messages of one monitor and are not comparable between nodes.
@@ -15,6 +16,7 @@
 #include <caf/actor.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -34,8 +36,20 @@ enum class node_state : unsigned char {
 };
 /// Returns the name of `state` for status output and log messages.
 std::string to_string(node_state state);
-/// @internal Starts the reason of a suspicion that rests only on silence.
-inline constexpr const char* silence_reason = "sent no heartbeat for ";
+
+/// The evidence on which the failure detector has changed its opinion of a node.
+enum class status_cause : unsigned char {
+  none,        ///< The message only reports the present state.
+  heartbeat,   ///< A heartbeat has arrived, from the known process or from the first.
+  restart,     ///< A heartbeat has arrived from a new process.
+  silence,     ///< The heartbeats have stopped.
+  shutdown,    ///< The node has announced its shutdown.
+  connection,  ///< The node has closed its connection, or its port refuses connections.
+  removal,     ///< The node was removed from the cluster, or replaced under its name.
+};
+
+/// @internal Twice the longest interval at which a node dials a peer that has just started.
+inline constexpr duration first_contact_time = std::chrono::seconds{2};
 
 /// Sent by the heartbeat monitor to each watcher when the state of a node changes.
 struct node_status_changed {
@@ -48,9 +62,18 @@ struct node_status_changed {
   std::uint64_t version = 0;
   /// A human-readable explanation of the node's state change, phrased to follow the node's name in
   /// a sentence.
-  std::string reason;
-  /// True if the node's previously known process appears to have exited.
-  bool process_ended = false;
+  std::string reason = {};
+  /// Why the state has changed. Decide by this member, never by `reason`.
+  status_cause cause = status_cause::none;
+  /// The name of `node`.
+  std::string name = {};
+  /// Identifies the process of `node` that was last heard, or is 0.
+  std::uint64_t incarnation = 0;
+
+  /// Returns true if the node's previously known process appears to have exited.
+  bool process_ended() const {
+    return cause == status_cause::restart || cause == status_cause::connection;
+  }
 };
 
 /// Subscribes `watcher` to the heartbeat monitor. The subscription ends when the watcher
@@ -63,6 +86,9 @@ struct watch_nodes {
   /// late (at least 100 ms of silence and a phi accrual value of at least 3). Such warnings are
   /// wrong more often, so they suit subscribers for which a false alarm is cheap.
   bool early = false;
+  /// @internal For node_watcher. If set, runs in `watcher` in place of each message, and also when
+  ///   a node joins, or is replaced under its name.
+  std::function<void(const node_status_changed&)> on_change = {};
 };
 
 /// Sent by the link broker to the heartbeat monitor when the connection to `node` is closed.
@@ -92,6 +118,7 @@ struct node_status {
   std::string reason;
   /// When this node last heard from `node`, measured by this node's clock.
   std::optional<time_point> last_contact;
+  status_cause cause = status_cause::none;
 };
 
 /// Holds the current status of every other node. Thread-safe.

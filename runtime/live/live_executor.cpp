@@ -15,6 +15,7 @@
 #include <mutex>
 #include <system_error>
 #include <thread>
+#include <unistd.h>
 
 namespace understudy {
 
@@ -237,6 +238,17 @@ void live_executor::run_blocking(std::function<void()> job, caf::actor receiver,
   } catch (const std::system_error&) {
     blocking_jobs_->complete(id);  // The thread limit is reached.
   }
+}
+
+/// SCHED_IDLE would starve a job on a busy machine. With the default increment of nice(1), a thread
+/// has about a tenth of the weight of the event loop. On Linux, each thread has its own nice value.
+void live_executor::run_job(application_job job, caf::actor receiver, task on_done) {
+  run_blocking(
+      [work = std::move(job.work)] {
+        [[maybe_unused]] const int niceness = ::nice(10);
+        work();
+      },
+      std::move(receiver), std::move(on_done));
 }
 
 bool live_executor::is_busy() const {

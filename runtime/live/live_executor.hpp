@@ -50,6 +50,8 @@ class live_executor final : public executor {
                       task on_done) override;
   /// Runs `job` on a detached thread. After finish(), the job's completion is not reported.
   void run_blocking(std::function<void()> job, caf::actor receiver, task on_done) override;
+  /// Like run_blocking(), and raises the nice value of the thread.
+  void run_job(application_job job, caf::actor receiver, task on_done) override;
   /// Returns true while try_run_inline() is running a job on its caller's thread.
   bool is_running_inline() const { return running_inline_.load(std::memory_order_relaxed); }
   /// Finishes the queued jobs and stops accepting new jobs. Must not be called from a job.

@@ -9,6 +9,8 @@
 
 #include <cstddef>
 #include <functional>
+#include <stop_token>
+#include <string>
 #include <utility>
 
 namespace understudy {
@@ -25,6 +27,14 @@ enum class lane : unsigned char {
 };
 /// The number of values of `lane`.
 inline constexpr std::size_t lane_count = 4;
+
+/// A job of a plain actor. See actor::run_job().
+struct application_job {
+  std::function<void()> work;  ///< Must not throw.
+  std::string actor;           ///< The name of the plain actor.
+  /// The token that `work` observes, if any. The simulator ends the job early when it is stopped.
+  std::stop_token stop;
+};
 
 /// Runs blocking jobs in the background and notifies an actor when a job has completed.
 class executor {
@@ -52,6 +62,10 @@ class executor {
   /// twice. If no thread can be started, `on_done` runs without the job.
   virtual void run_blocking(std::function<void()> job, caf::actor receiver, task on_done) {
     run(lane::idle, std::move(job), std::move(receiver), std::move(on_done));
+  }
+  /// Like run_blocking(), but never repeats `job`, and gives way to the node's own threads.
+  virtual void run_job(application_job job, caf::actor receiver, task on_done) {
+    run_blocking(std::move(job.work), std::move(receiver), std::move(on_done));
   }
   /// Runs a short job that does not wait for a device, such as a small write to the page cache. If
   /// the queue `job_lane` is idle, the job may run on the calling thread before this function

@@ -81,7 +81,9 @@ struct receiver_info {
   /// True if the program contains a send() or timer() that involves this entity type.
   bool uses_messages = false;
   const state_usage* usage = nullptr;  ///< Set for an entity type.
-  unsigned concurrency = 0;  ///< The maximum number of running attempts of an effect on one node.
+  /// The maximum number of running attempts of an effect, or jobs of a plain actor, on one node.
+  unsigned concurrency = 0;
+  unsigned queued_jobs_max = 0;         ///< See actor::queued_jobs_max.
   std::uint32_t open_requests_max = 0;  ///< The limit for one entity.
   std::vector<table_info> tables = {};
   std::vector<step_info> steps = {};

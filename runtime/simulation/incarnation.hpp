@@ -46,7 +46,7 @@ class incarnation {
   const char* handler_label = nullptr;
   duration handler_started_at{};
   duration handler_delay{};  ///< The time that the fault `slow_handlers` adds to each handler.
-  /// While an effect runs: receives the time that the effect takes. Null otherwise.
+  /// While an effect or a job runs: receives the time that it takes. Null otherwise.
   duration* blocking_time = nullptr;
 
   std::shared_ptr<disk_access> disk;

@@ -15,7 +15,7 @@ inline constexpr duration forever = std::chrono::hours{24 * 365};
 /// one handler has taken `stall_timeout`, the function throws to end the handler, and the node
 /// behaves as a real one does: the node stays frozen for that time, records the work, and exits.
 ///
-/// In an effect, only the attempt takes longer, because an attempt has a thread of its own.
+/// In an effect or a job, only that attempt or job takes longer, because it has its own thread.
 void simulate_work(duration length);
 
 }  // namespace understudy

@@ -85,6 +85,14 @@ void simulation::set_step_hook(std::function<void(const std::string&)> f) {
   world_->hooks().on_step = std::move(f);
 }
 
+void simulation::set_job_duration(duration length) {
+  set_job_duration([length](const std::string&, const std::string&) { return length; });
+}
+
+void simulation::set_job_duration(job_duration_function f) {
+  world_->hooks().job_duration = std::move(f);
+}
+
 void simulation::add_check(std::string name, std::function<std::optional<std::string>()> f) {
   world_->hooks().checks.emplace_back(std::move(name), std::move(f));
 }

@@ -88,6 +88,15 @@ class simulation {
   /// event. The hook receives the name of the actor's node. The hook may send messages to that
   /// node's actors, to emulate another thread of the process, such as a socket or HTTP thread.
   void set_step_hook(std::function<void(const std::string& node)> f);
+  /// Returns the duration of a job that the plain actor with the name `actor` starts on `node`.
+  using job_duration_function =
+      std::function<duration(const std::string& node, const std::string& actor)>;
+  /// Makes each job (actor::run_job()) that starts from now on take `length` of virtual time,
+  /// instead of a random time of up to 20 ms. The job's function runs at the end of that time. A
+  /// function that takes a stop token runs as soon as the token is stopped.
+  void set_job_duration(duration length);
+  /// Like the previous function, but calls `f` at the start of each job.
+  void set_job_duration(job_duration_function f);
 
   /// Returns the node called `name`. Throws simulation_failure if no such node exists.
   sim::node& node(std::string_view name);

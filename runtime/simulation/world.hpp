@@ -38,6 +38,7 @@ struct world_hooks {
   /// disk may be destroyed.
   std::function<bool(const std::string&)> disk_loss_guard;
   std::function<void(const std::string&)> on_step;
+  simulation::job_duration_function job_duration;
   std::vector<std::pair<std::string, std::function<std::optional<std::string>()>>> checks;
   std::vector<simulation::replica_check> replica_checks;
 };

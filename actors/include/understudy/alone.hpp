@@ -99,31 +99,56 @@ class alone {
   principal caller_;
 };
 
-/// Runs one plain actor on a simulated node. If the actor terminates, the running function throws
-/// std::runtime_error. A caller::read() of the actor arrives at the entity's probe as a `no_reply`
-/// message, to which `expect<no_reply, State>().reply(...)` responds.
+/// Runs one plain actor on a simulated node. If the actor fails, the running function throws
+/// actor_failure, and no new object starts.
+///
+/// The actor's calls go to probes, and time out as in a cluster if the test does not respond. A
+/// caller::read() arrives at the entity's probe as a `no_reply` message, to which
+/// `expect<no_reply, State>().reply(...)` responds.
 template <class T>
 class alone<T, detail::receiver_kind::actor> {
  public:
   /// Constructs the actor from `args` on the node with the name `node`, and runs its start().
   template <class... Args>
   explicit alone(std::string node, Args... args)
+      : alone(alone_options{.node = std::move(node)}, std::move(args)...) {}
+  /// Like the previous constructor, as in `alone<T> pool{{.other_nodes = {"b", "c"}}}`.
+  template <class... Args>
+  explicit alone(const alone_options& options, Args... args)
       : object_(std::make_shared<T>(std::move(args)...)),
         harness_(detail::describe_actor<T>(detail::class_name(typeid(T).name())), object_,
-                 std::move(node)) {}
+                 options) {}
 
   /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes.
+  /// @param fill see caller::call().
+  /// @param options only the timeout applies.
   /// @returns the call, which is complete unless the handler replies later.
   template <class Request, class Fill = detail::no_fill>
-  call_result<detail::reply_of<T, Request>> call(Fill fill = {}) {
+  call_result<detail::reply_of<T, Request>> call(Fill fill = {},
+                                                 const submit_options& options = {}) {
     static_assert(detail::receives<T, Request>,
                   "the actor does not list this request in `requests`");
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
     detail::fill_root<Request>(*body, fill);
-    return call_result<detail::reply_of<T, Request>>{harness_.call(capnp::typeId<Request>(), body)};
+    return call_result<detail::reply_of<T, Request>>{
+        harness_.call(capnp::typeId<Request>(), body, options.timeout)};
   }
-  /// Advances virtual time by `length`, and runs the actor's timers.
+  /// Advances virtual time by `length`, and runs the timers, jobs and timeouts that become due.
   void advance(duration length) { harness_.advance(length); }
+  /// Makes each job that starts from now on take `length`. By default, a job ends before the
+  /// test's next statement. See simulation::set_job_duration().
+  void set_job_duration(duration length) { harness_.set_job_duration(length); }
+  /// Changes the other node `name`, for actor::watch_nodes() and node().nodes(). The actor also
+  /// sees the changes that precede `change` in a cluster: `reachable` for a new node follows
+  /// `joined`, and `restarted` comes between `unreachable` and `reachable`.
+  /// @throws std::invalid_argument if `name` is the actor's own node.
+  void change_node(const std::string& name, node_change change) {
+    harness_.change_node(name, change);
+  }
+  /// Runs the actor's stop(), and ends the actor, as a shutdown of the node does.
+  void stop() { harness_.stop(); }
+  /// Returns the texts that the actor has passed to actor::log().
+  const std::vector<std::string>& log_lines() const { return harness_.log_lines(); }
   /// Returns the probe that receives the actor's calls to `to`, and that feeds its watches of `to`.
   template <class To>
   understudy::probe<To> probe(const ref<To>& to) {

@@ -4,7 +4,7 @@
 /// A `frontend` tells the framework how to start the actor. The actor is usually a CAF broker that
 /// derives from `counted_broker` and accepts connections on the sockets of `listen_on_all()`. The
 /// broker submits requests in batches through a `partitioned_client`. `is_loading()` and
-/// `watch_nodes` report the state of the local replicas and of the other nodes, and
+/// a `node_watcher` report the state of the local replicas and of the other nodes, and
 /// `pooled_string` is a buffer for large input. The client counts each request in the node's
 /// metrics. A frontend reports the requests that it refuses by itself to the node's `telemetry`.
 ///
@@ -36,6 +36,7 @@
 #include "runtime/node/audit.hpp"                // IWYU pragma: export
 #include "runtime/node/memory_account.hpp"       // IWYU pragma: export
 #include "runtime/node/memory_limit.hpp"         // IWYU pragma: export
+#include "runtime/node/node_watcher.hpp"         // IWYU pragma: export
 #include "runtime/ports/memory_probe.hpp"        // IWYU pragma: export
 #include "runtime/posix/socket.hpp"              // IWYU pragma: export
 #include "runtime/telemetry/telemetry.hpp"       // IWYU pragma: export

@@ -20,14 +20,21 @@
 #include <understudy/actor.hpp>
 #include <understudy/caller.hpp>
 
-#include "runtime/entity/responder.hpp"  // IWYU pragma: export
+#include "runtime/caf/child_actor.hpp"    // IWYU pragma: export
+#include "runtime/entity/responder.hpp"   // IWYU pragma: export
+#include "runtime/node/node_watcher.hpp"  // IWYU pragma: export
 
 #include <caf/actor_system.hpp>
+#include <caf/message_handler.hpp>
+#include <kj/function.h>
 
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
+#include <string_view>
+#include <type_traits>
 #include <utility>
 
 namespace understudy {
@@ -76,8 +83,20 @@ struct singleton_context {
 };
 
 namespace detail {
+
 class actor_host;
+class actor_scope;
+
+/// @internal Calls `job`, with `stop` if it takes a token, and returns its result by value.
+template <class Job>
+auto invoke_job(Job& job, const std::stop_token& stop) {
+  if constexpr (std::is_invocable_v<Job&, std::stop_token>)
+    return job(stop);
+  else
+    return job();
 }
+
+}  // namespace detail
 
 /// The base class of plain actors.
 ///
@@ -89,7 +108,9 @@ class actor_host;
 /// 5 s. An exception in the constructor, in start() or in a callback has the same effect.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
-/// member functions of this class are available from start() on, but not in the constructor.
+/// member functions of this class are available from start() on, but not in the constructor or the
+/// destructor. Timers, calls, watches, jobs and children end with the object, or have their results
+/// dropped. docs/write/actors.md is the guide.
 class actor : public caller {
  public:
   /// The request types that the actor handles. Clients outside the cluster can send these types to
@@ -97,6 +118,11 @@ class actor : public caller {
   using requests = list<>;
   /// Further request types, which only callers inside the cluster can send.
   using messages = list<>;
+  /// Redeclare to change the maximum number of this actor's jobs that run on one node at the same
+  /// time. The jobs of an earlier object count until they have returned.
+  static constexpr unsigned concurrency = 4;
+  /// Redeclare to change how many jobs run_job() accepts beyond `concurrency`. May be 0.
+  static constexpr unsigned queued_jobs_max = 256;
   /// @internal Distinguishes plain actors from entities and effects.
   static constexpr auto kind_of_receiver = detail::receiver_kind::actor;
 
@@ -122,14 +148,57 @@ class actor : public caller {
   void after(duration delay, F f) {
     self_->after(delay, std::move(f));
   }
-  /// Returns the CAF actor that runs this object, for CAF's own functions such as `spawn`.
-  node_actor& self() const { return *self_; }
+  /// Writes `text` to the node's log, as the record `actor_log` with the actor's name.
+  void log(std::string_view text) const;
+
+  /// Runs long or blocking work on a thread of its own, and then passes the result to this actor.
+  /// Jobs start in the order of the calls, at most `concurrency` at a time.
+  /// @param job a function `job()` or `job(std::stop_token)`, which runs at most once. It must own
+  ///   its inputs, and must not touch the actor or a responder, because it can outlive the actor.
+  ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
+  /// @param on_done a function `on_done(result)`, or `on_done()` if the job returns nothing. Runs
+  ///   in this actor after run_job() has returned, unless the actor ends first.
+  /// @returns false, and runs neither function, if the actor already has `concurrency` +
+  ///   `queued_jobs_max` unfinished jobs.
+  template <class Job, class OnDone>
+  [[nodiscard]] bool run_job(Job job, OnDone on_done) {
+    using result = decltype(detail::invoke_job(job, {}));
+    constexpr bool observes_stop = std::is_invocable_v<Job&, std::stop_token>;
+    if constexpr (std::is_void_v<result>) {
+      return submit_job(
+          [job = std::move(job)](std::stop_token stop) mutable { detail::invoke_job(job, stop); },
+          observes_stop, [on_done = std::move(on_done)]() mutable { on_done(); });
+    } else {
+      const auto slot = std::make_shared<std::optional<result>>();
+      return submit_job(
+          [job = std::move(job), slot](std::stop_token stop) mutable {
+            slot->emplace(detail::invoke_job(job, stop));
+          },
+          observes_stop,
+          [on_done = std::move(on_done), slot]() mutable { on_done(std::move(**slot)); });
+    }
+  }
+
+  /// Calls `f(name, change)` in this actor: first for the present nodes, starting with the own
+  /// node, and then for each change. See node_change for the order of the changes.
+  void watch_nodes(node_watcher::callback f);
+
+  /// Starts an ordinary CAF actor, which is killed when this actor ends. If the child ends with an
+  /// error, or either side has no handler for a message of the other, this actor fails.
+  /// @param spawn a function `spawn(caf::actor_system&, const caf::actor& parent)` that spawns the
+  ///   child and returns its handle.
+  /// @param handlers run in this actor, for the results of child_actor::send() and for the messages
+  ///   that the child sends to `parent`. Their own results are ignored.
+  child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers = {});
 
  private:
   friend class detail::actor_host;
   detail::call_transport& transport() final { return *transport_; }
+  bool submit_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
+                  kj::Function<void()> on_done);
 
   node_actor* self_ = nullptr;
+  detail::actor_scope* scope_ = nullptr;
   detail::call_transport* transport_ = nullptr;
   singleton_context start_context_;
 };
@@ -140,16 +209,21 @@ namespace detail {
 ///   cluster as the receiver of the object's calls and watches.
 caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
                              const receiver_info& receiver, std::shared_ptr<actor> object,
-                             call_transport* transport = nullptr);
+                             call_transport* transport = nullptr,
+                             const singleton_context& start = {});
 
 /// @internal Returns the description of the plain actor class `T`.
 template <class T>
 receiver_info describe_actor(std::string name) {
   static_assert(std::is_base_of_v<actor, T>,
                 "a plain actor derives publicly from understudy::actor");
-  return describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
+  static_assert(T::concurrency > 0, "the concurrency of a plain actor must be at least 1");
+  auto info = describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
     f(static_cast<T&>(*static_cast<actor*>(run.actor)));
   });
+  info.concurrency = T::concurrency;
+  info.queued_jobs_max = T::queued_jobs_max;
+  return info;
 }
 
 }  // namespace detail

@@ -107,10 +107,10 @@ void replica_tracker::on_node_changed(const node_status_changed& change) {
   auto* replica = find(change.node);
   if (replica == nullptr) return;
   replica->liveness = change.state;
-  if (change.state == node_state::suspected || change.process_ended)
+  if (change.state == node_state::suspected || change.process_ended())
     *replica = {.node = change.node,
                 .liveness = change.state,
-                .crashed = change.process_ended,
+                .crashed = change.process_ended(),
                 .has_answered = true};
   if (change.state == node_state::alive) send_watch(change.node);
 }

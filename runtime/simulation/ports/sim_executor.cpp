@@ -4,6 +4,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/world.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace understudy::sim {
@@ -32,6 +33,36 @@ std::uint64_t operations_before_crash(random_stream& random) {
   return random.between(0, bounds[random.between(0, 3)]);
 }
 
+/// Returns the time that a thread of an effect or a job takes unless the test decides.
+duration thread_delay(random_stream& random) {
+  return random.between(duration{microseconds{500}}, duration{microseconds{20'000}});
+}
+
+/// A job of a plain actor that has started. The timers that end the job own this object.
+struct running_job : std::enable_shared_from_this<running_job> {
+  std::shared_ptr<incarnation> process;
+  caf::actor_addr receiver;
+  std::function<void()> work;  ///< Null once it has run.
+  task callback;
+  std::optional<std::stop_callback<std::function<void()>>> on_stop;
+
+  void run_after(duration delay) {
+    schedule(delay, task{[self = shared_from_this()] { self->run(); }});
+  }
+  void run() {
+    if (!work) return;
+    duration extra{};
+    process->blocking_time = &extra;
+    std::exchange(work, nullptr)();
+    process->blocking_time = nullptr;
+    schedule(extra, std::exchange(callback, {}));
+  }
+  void schedule(duration delay, task step) const {
+    if (const auto to = caf::actor_cast<caf::actor>(receiver); to && process->alive)
+      process->sim->schedule_timer(*process, delay, to, std::move(step));
+  }
+};
+
 }  // namespace
 
 void executor_port::run(understudy::lane target_lane, std::function<void()> work,
@@ -55,9 +86,7 @@ void executor_port::try_run_inline(understudy::lane target_lane, std::function<v
 
 void executor_port::run_blocking(std::function<void()> work, caf::actor receiver, task callback) {
   if (!incarnation_->alive) return;
-  const auto delay = [this] {
-    return random_.between(duration{microseconds{500}}, duration{microseconds{20'000}});
-  };
+  const auto delay = [this] { return thread_delay(random_); };
   const auto schedule = [&](duration after, task step) {
     incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
   };
@@ -82,6 +111,19 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
              if (*job->length == duration{}) return callback();
              process->sim->schedule_timer(*process, *job->length, receiver, callback);
            }});
+}
+
+void executor_port::run_job(application_job submitted, caf::actor receiver, task callback) {
+  if (!incarnation_->alive) return;
+  const auto started = std::make_shared<running_job>();
+  started->process = incarnation_;
+  started->receiver = receiver.address();
+  started->work = std::move(submitted.work);
+  started->callback = std::move(callback);
+  const auto& duration_of = incarnation_->sim->hooks().job_duration;
+  started->run_after(duration_of ? std::max(duration_of(incarnation_->name, submitted.actor), {})
+                                 : thread_delay(random_));
+  started->on_stop.emplace(submitted.stop, [self = started.get()] { self->run_after({}); });
 }
 
 void executor_port::start_job(std::size_t lane_index) {

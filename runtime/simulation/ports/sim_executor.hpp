@@ -32,6 +32,9 @@ class executor_port final : public understudy::executor {
                       task callback) override;
   /// Runs `job` after a random delay, and a second time with probability 0.25.
   void run_blocking(std::function<void()> job, caf::actor receiver, task callback) override;
+  /// Runs `job` at the end of its duration (simulation::set_job_duration()), or as soon as its
+  /// token is stopped.
+  void run_job(application_job job, caf::actor receiver, task callback) override;
 
   // Executes and completes the oldest disk job in the job queue `lane_index`. If the disk hangs,
   // suspends the queue until resume_parked() instead.

@@ -56,18 +56,22 @@ class instance_history {
     using requests = list<counter::Add>;
     explicit epoch_clock(instance_history* owner) : history(owner) {}
 
+    ~epoch_clock() override {
+      if (added != nullptr) added->has_ended = true;
+    }
+
     void start() override {
       const auto& context = start_context();
-      auto& added = history->all.emplace_back(
-          instance{node().name, history->sim_->node(node().name).start_count(), context.epoch,
-                   context.reason, context.lease});
-      self().attach_functor([&added] { added.has_ended = true; });
+      added = &history->all.emplace_back(instance{node().name,
+                                                  history->sim_->node(node().name).start_count(),
+                                                  context.epoch, context.reason, context.lease});
     }
     void on(counter::Add::Reader, counter::Total::Builder reply) {
       reply.setValue(static_cast<std::int64_t>(start_context().epoch.value));
     }
 
     instance_history* history;
+    instance* added = nullptr;
   };
 
   app_actor definition() { return on_one_node<epoch_clock>("clock", this); }

@@ -176,7 +176,7 @@ TEST_F(HeartbeatMonitor, NotifiesEarlyWatchersBeforeSuspicion) {
         : event_based_actor(config), to_(to) {}
     caf::behavior make_behavior() override {
       return {local_handlers{[this](const node_status_changed& change) {
-        to_.push_back(to_string(change.state) + (change.process_ended ? ", ended" : ""));
+        to_.push_back(to_string(change.state) + (change.process_ended() ? ", ended" : ""));
       }}};
     }
     std::vector<std::string>& to_;

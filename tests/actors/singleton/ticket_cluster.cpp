@@ -23,6 +23,9 @@ class recording_desk : public actor {
   using requests = list<Take, TakeLater, Decline, Crash>;
 
   explicit recording_desk(std::shared_ptr<desk_log> log) : log_(std::move(log)) {}
+  ~recording_desk() override {
+    if (has_started_) log_->instances[index_].ended = true;
+  }
 
   void start() override {
     if (log_->failing_starts > 0) {
@@ -35,7 +38,7 @@ class recording_desk : public actor {
         {node().name, log_->sim->node(node().name).start_count(), context.epoch, context.reason,
          context.previous_node.is_none() ? "" : node().name_of(context.previous_node),
          log_->sim->now(), context.lease});
-    self().attach_functor([log = log_, index = index_] { log->instances[index].ended = true; });
+    has_started_ = true;
   }
 
   void on(Take::Reader take, Ticket::Builder ticket) { issue(take.getRequest(), ticket); }
@@ -65,6 +68,7 @@ class recording_desk : public actor {
 
   std::shared_ptr<desk_log> log_;
   std::size_t index_ = 0;  ///< The position of this instance in desk_log::instances.
+  bool has_started_ = false;
   std::uint64_t issued_ = 0;
 };
 

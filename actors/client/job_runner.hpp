@@ -1,0 +1,60 @@
+#pragma once
+/// The actor that runs the jobs of a node's plain actors (actor::run_job()). Each job gets a thread
+/// of its own from the executor, as an attempt of an effect does.
+///
+/// The slots belong to the name of a plain actor, and not to one of its objects. Suppose that an
+/// actor starts a job that ignores its stop token, and then crashes, again and again. If each new
+/// object had slots of its own, the threads would pile up. Here the old jobs keep their slots until
+/// they return, and the new object's jobs wait.
+///
+/// On a graceful shutdown, all plain actors have ended before the runner, so every job has been
+/// told to stop. The runner waits for the running jobs until the deadline for effects.
+///
+/// Receives: submit_job and drop_stopped_jobs. Sends: each job's `on_end` to its owner.
+
+#include <understudy/actor.hpp>
+
+#include <kj/function.h>
+
+#include <exception>
+#include <functional>
+#include <memory>
+#include <stop_token>
+#include <string>
+
+namespace understudy::detail {
+
+/// The part of a job that its thread sees. That thread may outlive the actor system, so this struct
+/// refers to no actor.
+struct job_body {
+  kj::Function<void(std::stop_token)> work;
+  std::stop_token stop;        ///< Is stopped when the owner ends.
+  bool observes_stop = false;  ///< True if the user's function takes the token.
+  bool has_run = false;
+  std::exception_ptr thrown = {};
+};
+
+struct submit_job {
+  std::string actor;  ///< The name of the owner.
+  unsigned concurrency = 1;
+  std::shared_ptr<job_body> body;
+  /// Returns false if the job must not start, because a singleton has lost its lease. Is called
+  /// only while the owner is alive.
+  std::function<bool()> may_start;
+  caf::actor_addr owner;
+  task on_end;  ///< Runs in the owner when the job has returned, or could not start.
+};
+
+/// Frees the waiting jobs of the plain actor `actor` that have been told to stop.
+struct drop_stopped_jobs {
+  std::string actor;
+};
+
+actor_key job_runner_key();
+
+/// Spawns the runner. A shutdown waits for at most `drain_timeout`, which includes the time that
+/// the node has waited for effects.
+caf::actor spawn_job_runner(caf::actor_system& system, const node_ptr& node,
+                            duration drain_timeout);
+
+}  // namespace understudy::detail

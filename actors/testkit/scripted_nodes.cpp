@@ -1,0 +1,73 @@
+#include "actors/testkit/scripted_nodes.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+namespace understudy::detail {
+
+namespace {
+
+class scripted_nodes final : public node_actor {
+ public:
+  scripted_nodes(caf::actor_config& config, node_ptr context)
+      : node_actor(config, std::move(context)) {
+    register_as(monitor_key());
+  }
+
+  caf::behavior make_behavior() override {
+    return serve({}, {[this](const watch_nodes& watch) {
+                        watchers_.push_back(watch);
+                        for (const auto& [name, status] : nodes_) notify(watch, status);
+                      },
+                      [this](const scripted_node_change& next) { apply(next.name, next.change); }});
+  }
+
+  void on_exit() override {
+    node_actor::on_exit();
+    watchers_.clear();
+  }
+
+ private:
+  static void notify(const watch_nodes& watch, const node_status_changed& status) {
+    if (!watch.on_change) return post(watch.watcher, status);
+    post(watch.watcher, task{[f = watch.on_change, status] { f(status); }});
+  }
+
+  void apply(const std::string& name, node_change change) {
+    auto status =
+        nodes_.contains(name)
+            ? nodes_.at(name)
+            : node_status_changed{.node = node_id_of(name), .name = name, .incarnation = 1};
+    if (change == node_change::restarted) ++status.incarnation;
+    if (change == node_change::restarted || change == node_change::reachable)
+      status.state = node_state::alive;
+    else if (change != node_change::joined)
+      status.state = node_state::suspected;
+    if (change == node_change::removed) status.cause = status_cause::removal;
+    nodes_[name] = status;
+    if (change == node_change::removed) nodes_.erase(name);
+    publish_view();
+    for (const auto& each : watchers_) notify(each, status);
+  }
+
+  void publish_view() const {
+    cluster_view next{.version = node().view()->version + 1, .nodes = {{node().id, node().name}}};
+    for (const auto& [name, status] : nodes_) next.nodes.push_back({status.node, name});
+    std::ranges::sort(next.nodes, {}, &peer::name);
+    node().views->publish(std::move(next));
+  }
+
+  std::map<std::string, node_status_changed> nodes_;
+  std::vector<watch_nodes> watchers_;
+};
+
+}  // namespace
+
+caf::actor spawn_scripted_nodes(caf::actor_system& system, const node_ptr& node) {
+  return system.spawn<scripted_nodes>(node);
+}
+
+}  // namespace understudy::detail

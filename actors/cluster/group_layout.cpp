@@ -1,9 +1,21 @@
 #include "actors/cluster/group_layout.hpp"
 
 #include <algorithm>
+#include <functional>
+#include <set>
 #include <tuple>
 
 namespace understudy::metadata {
+
+unsigned priority_needed_by(std::string_view name, const cluster_view::placement& group,
+                            const node_table& nodes) {
+  if (group.kind == group_kind::raft) return name == metadata_group_name ? 0 : 1;
+  if (group.kind != group_kind::lease || !group.follows.empty()) return 0;
+  std::set<unsigned> priorities;
+  for (node_index node = 0; node < nodes.size(); ++node)
+    if (nodes[node].is_available()) priorities.insert(nodes[node].priority);
+  return priorities.size() > 1 ? *priorities.rbegin() : 0;
+}
 
 group_layout::group_layout(node_table& nodes, std::string_view name,
                            const cluster_view::placement& group)
@@ -12,6 +24,7 @@ group_layout::group_layout(node_table& nodes, std::string_view name,
       group_(group),
       has_user_data_(name != metadata_group_name && group.kind != group_kind::lease),
       has_leaders_(has_user_data_ && group.kind == group_kind::raft),
+      priority_needed_(priority_needed_by(name, group, nodes)),
       replicas_(group.partitions.size()),
       is_frozen_(group.partitions.size()),
       partitions_of_(nodes.size() + 1),
@@ -80,13 +93,13 @@ node_index group_layout::leader_of(std::uint32_t partition) const {
 group_layout::violations group_layout::violations_of(node_index node, std::uint32_t partition,
                                                      node_index without) const {
   const auto& facts = nodes_[node];
-  violations found{.has_no_leader = has_leaders_ && facts.priority == 0};
+  violations found{.has_no_leader = !may_lead(node)};
   for (const auto index : replicas_[partition]) {
     if (index == without) continue;
     const auto& other = nodes_[index];
     if (other.host == facts.host) ++found.on_same_host;
     if (other.zone == facts.zone) ++found.in_same_zone;
-    if (other.priority > 0) found.has_no_leader = false;
+    if (may_lead(index)) found.has_no_leader = false;
   }
   return found;
 }
@@ -133,8 +146,8 @@ node_index group_layout::best_addition(std::uint32_t partition, node_index remov
     best = node;
     best_violations = found;
   }
-  const bool removes_last_leader = best != no_node && remove != no_node &&
-                                   best_violations.has_no_leader && nodes_[remove].priority > 0;
+  const bool removes_last_leader =
+      best != no_node && remove != no_node && best_violations.has_no_leader && may_lead(remove);
   return removes_last_leader ? no_node : best;
 }
 
@@ -143,10 +156,11 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
     const auto found = violations_of(node, partition, node);
     return std::tuple{found.on_same_host, !nodes_[node].is_present, found.in_same_zone};
   };
-  const auto may_lead = [this](node_index node) { return nodes_[node].priority > 0; };
+  const auto is_eligible = std::bind_front(&group_layout::may_lead, this);
   // Among equal replicas, the last in the order of preference is removed first.
   std::vector<node_index> order{replicas_[partition].rbegin(), replicas_[partition].rend()};
-  if (has_leaders_ && std::ranges::count_if(order, may_lead) == 1) std::erase_if(order, may_lead);
+  if (priority_needed_ > 0 && std::ranges::count_if(order, is_eligible) == 1)
+    std::erase_if(order, is_eligible);
   std::ranges::stable_sort(order, [&](node_index left, node_index right) {
     if (rank(left) != rank(right)) return rank(left) > rank(right);
     return has_user_data_ && std::is_gt(compare_load(left, -1, right, -1));
@@ -157,7 +171,9 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
 std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t partition) const {
   if (is_frozen_[partition]) return std::nullopt;
   const auto& replicas = replicas_[partition];
-  const bool needs_leader = has_leaders_ && leader_of(partition) == no_node;
+  const bool needs_leader =
+      priority_needed_ > 0 &&
+      std::ranges::none_of(replicas, std::bind_front(&group_layout::may_lead, this));
   if (!needs_leader && (nodes_.is_flat() || replicas.size() >= nodes_.size())) return std::nullopt;
   std::vector<std::size_t> in_zone(nodes_.zone_count());
   for (const auto node : replicas) ++in_zone[nodes_[node].zone];
@@ -184,7 +200,7 @@ std::optional<replica_change> group_layout::find_successor(std::uint32_t partiti
   if (others.size() == replicas_[partition].size()) return std::nullopt;
   for (const auto remove : others)
     for (node_index add = 0; add < nodes_.size(); ++add)
-      if (nodes_[add].priority > 0 && nodes_[add].host == nodes_[remove].host &&
+      if (may_lead(add) && nodes_[add].host == nodes_[remove].host &&
           may_add(partition, add, room_demand::enough))
         return replica_change{partition, add, remove};
   return std::nullopt;

@@ -2,7 +2,8 @@
 /// The planner's working copy of one group's assignments, with the searches for better ones.
 ///
 /// Placement rules, by importance: no two replicas on one host; a Raft partition has a replica that
-/// may lead; the replicas are spread evenly over the zones.
+/// may lead, and a singleton has a granter with the highest priority of all available nodes; the
+/// replicas are spread evenly over the zones.
 ///
 /// The imbalance of a group is the sum of replicas^2 / weight over all nodes (the Sainte-Lague
 /// method). A search returns only a change that lowers the violations of the rules, or that keeps
@@ -23,6 +24,11 @@ struct replica_change {
   node_index add = no_node;
   node_index remove = no_node;
 };
+
+/// Returns the priority that one replica of each partition of `group` must have, or 0 if any node
+/// will do. Only a granter can run a singleton, so the preferred node must be one.
+unsigned priority_needed_by(std::string_view name, const cluster_view::placement& group,
+                            const node_table& nodes);
 
 class group_layout {
  public:
@@ -74,6 +80,7 @@ class group_layout {
 
   /// Returns the violations of `node` among the replicas of `partition` other than `without`.
   violations violations_of(node_index node, std::uint32_t partition, node_index without) const;
+  bool may_lead(node_index node) const { return nodes_[node].priority >= priority_needed_; }
   bool may_add(std::uint32_t partition, node_index node, room_demand demand) const;
   /// Compares the rise in imbalance by a replica on `left` and on `right`. An offset of 1 means a
   /// further replica, and an offset of -1 means the node's last replica.
@@ -91,7 +98,8 @@ class group_layout {
   std::string name_;
   const cluster_view::placement& group_;
   bool has_user_data_;
-  bool has_leaders_;  ///< True if election priorities apply to the group.
+  bool has_leaders_;          ///< True if election priorities apply to the group.
+  unsigned priority_needed_;  ///< See priority_needed_by().
   std::vector<std::vector<node_index>> replicas_;          ///< By partition.
   std::vector<bool> is_frozen_;                            ///< By partition.
   std::vector<std::vector<std::uint32_t>> partitions_of_;  ///< By node.

@@ -4,6 +4,7 @@
 #include "actors/client/late_reply.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/invocation.hpp"
+#include "runtime/node/application_observer.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <stdexcept>
@@ -149,8 +150,10 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   // If the actor terminates first, a coroutine that awaits the call must be released.
   const std::shared_ptr<detail::call_state> guarded{state.get(),
                                                     [state](auto*) { state->drop_callback(); }};
-  submit(std::move(request),
-         [guarded](call_outcome result) { guarded->complete(std::move(result)); });
+  std::function callback = [guarded](call_outcome result) { guarded->complete(std::move(result)); };
+  if (const auto& observer = host_.node().observer)
+    callback = observer->trace_call(host_.name(), request, std::move(callback));
+  submit(std::move(request), callback);
   return state;
 }
 

@@ -6,6 +6,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/mutants.hpp"
+#include "runtime/node/application_observer.hpp"
 #include "runtime/service/unknown_fields.hpp"
 
 #include <algorithm>
@@ -98,9 +99,15 @@ struct effect_runner::attempt {
     requested_delay = e.delay;
     conclude(result_kind::retry, e.what());
   } catch (const std::exception& e) {
-    conclude(result_kind::retry, e.what());
+    conclude_after_exception(host.node(), e.what());
   } catch (...) {
-    conclude(result_kind::retry, "the handler threw an exception of an unknown type");
+    conclude_after_exception(host.node(), "the handler threw an exception of an unknown type");
+  }
+
+  void conclude_after_exception(const node_context& node, const std::string& text) {
+    if (node.observer && !stop.stop_requested())
+      node.observer->on_exception(std::string{"the handler "} + handler->label, text);
+    conclude(result_kind::retry, text);
   }
 
   void conclude(result_kind kind, std::string text) {

@@ -1,6 +1,7 @@
 #include "actors/replica/change_feed.hpp"
 
 #include "actors/replica/snapshots/snapshot_export.hpp"
+#include "runtime/node/application_observer.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <stdexcept>
@@ -64,7 +65,9 @@ void change_feed::resume() {
 void change_feed::call_hook(bool is_reset, std::span<const record_change> changes) const try {
   if (hook_) hook_({*node_, service_, partition_, is_reset, changes, *records_});
 } catch (...) {
-  throw std::runtime_error{"the commit hook failed: " + rejection_from_exception().text};
+  const auto cause = rejection_from_exception().text;
+  if (node_->observer) node_->observer->on_exception("the hook on_commit", cause);
+  throw std::runtime_error{"the commit hook failed: " + cause};
 }
 
 void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {

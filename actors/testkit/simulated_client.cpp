@@ -57,6 +57,8 @@ class client_actor final : public node_actor {
         partitions_(partitions),
         name_(std::move(name)) {}
 
+  const char* name() const override { return "the test"; }
+
   void on_exit() override {
     node_actor::on_exit();
     connection_->on_disconnect();

@@ -6,6 +6,7 @@
 #include "actors/replica/partition_files.hpp"
 #include "actors/singleton/keys.hpp"
 #include "actors/testkit/elastic_operator.hpp"
+#include "actors/testkit/failure_checker.hpp"
 #include "actors/testkit/message_checker.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/stored_record.hpp"
@@ -93,7 +94,15 @@ void run_on_probe(detail::probe_state& target, const detail::handler_info& handl
       });
   const auto close = kj::defer([&] { attempt->close(); });
   run.reply.initRoot<message::Empty>();
-  target.receive(attempt);
+  try {
+    target.receive(attempt);
+  } catch (const rejected&) {
+    throw;
+  } catch (const retry_after&) {
+    throw;
+  } catch (const std::runtime_error& e) {
+    throw retry_after{{}, e.what()};  // The test fails the attempt, which is no bug of the program.
+  }
   if (rejection) throw rejected{*rejection};
 }
 
@@ -188,26 +197,32 @@ simulated_cluster::simulated_cluster(cluster_options options, const app_factory&
   sim_.add_check("messages", [this] { return instruments_->messages.violation(); });
   service_names_.emplace();
   for (const auto& each : first.services) service_names_->insert(each.name());
+  for (const auto& each : first.actors) actors_[each.name] = each.is_singleton();
 }
 
 simulated_cluster::simulated_cluster(cluster_options options, node_program program,
                                      std::string service, partitioning partitions)
     : service_(std::move(service)),
       partitions_(std::move(partitions)),
-      final_timeline_(std::move(options.final_timeline)),
+      record_(std::move(options.record)),
+      failures_(std::make_shared<failure_checker>()),
       invariants_(4 * duration{options.timing.election_timeout_min}),
       sim_({.nodes = node_names(options.nodes),
             .seed = options.seed,
             .timing = options.timing,
             .restart_delay = options.restart_delay,
-            .http = simulated_http(options)},
+            .http = simulated_http(options),
+            .on_failure = [failures =
+                               failures_](const std::string& text) { failures->record(text); }},
            program),
       plan_(fault_plan_of(options)),
       replication_(options.replication),
       priorities_(options.priorities) {
   operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
-  for (std::uint32_t i = 0; i < partitions_.count; ++i)
-    groups_.push_back(group_name(service_, {i, partitions_.count}));
+  if (!service_.empty() && replication_ != replication_pattern::none)
+    for (std::uint32_t i = 0; i < partitions_.count; ++i)
+      groups_.push_back(group_name(service_, {i, partitions_.count}));
+  sim_.add_check("application", [this] { return failures_->take_violation(); });
   sim_.add_replica_check(
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
         if (violates_zero_priority(host.name(), replica))
@@ -216,17 +231,28 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
                                          host.paused());
       });
   sim_.set_disk_loss_guard([this](const std::string& name) { return may_lose_disk(name); });
-  // While no node leads, faults target the most recent leader.
-  sim_.set_leader_locator([this] {
-    auto now = leader();
-    if (now.empty())
-      if (const auto former = latest_leadership()) now = former->node;
-    return now;
-  });
+  sim_.set_leader_locator([this] { return locate_leader(); });
+}
+
+/// Returns the target of a fault of the leader: the leader, or else the most recent leader, or else
+/// the node of a singleton.
+std::string simulated_cluster::locate_leader() const {
+  if (auto current = leader(); !current.empty()) return current;
+  if (const auto former = latest_leadership()) return former->node;
+  for (const auto& [name, is_singleton] : actors_)
+    if (is_singleton) return singleton_node(name);
+  return {};
 }
 
 simulated_cluster::~simulated_cluster() {
-  if (final_timeline_) *final_timeline_ = sim_.timeline().text(200);
+  if (!record_) return;
+  record_->timeline = sim_.timeline().text(200);
+  record_->trace_hash =
+      record_->trace_hash * 31 + sim_.trace_hash();  // A test may have two clusters.
+}
+
+void simulated_cluster::allow_failure(std::string text) {
+  failures_->allow(std::move(text));
 }
 
 void simulated_membership::join(const std::string& name, const std::string& zone, bool as_witness) {
@@ -328,6 +354,7 @@ void simulated_cluster::run_every(duration interval, std::function<bool()> f) {
 std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::replicas(
     std::uint32_t partition) const {
   std::vector<std::pair<std::string, const inspectable*>> result;
+  if (groups_.empty()) return result;
   for (const auto& name : sim_.nodes())
     for (const auto* replica : sim_.node(name).replicas())
       if (replica->view().service == groups_[partition]) result.emplace_back(name, replica);
@@ -485,11 +512,32 @@ void simulated_cluster::run_liveness_phase(duration limit) {
     sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
   const auto deadline = now() + limit;
   if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
+  await_actors(deadline);
   await_agreement(deadline);
   if (describe_pending_messages().empty()) return;
   if (!advance_until([this] { return describe_pending_messages().empty(); }, deadline - now()))
     sim_.fail("all faults are healed, but " + describe_pending_messages());
   await_agreement(deadline);
+}
+
+/// Each actor has to run only once, because a test may allow its actors to keep crashing.
+void simulated_cluster::await_actors(duration deadline) {
+  std::set<std::pair<std::string, std::string>> pending;  // An actor and its node, if it has one.
+  for (const auto members = view(); const auto& [name, is_singleton] : actors_)
+    for (const auto& each : members->nodes) pending.emplace(name, is_singleton ? "" : each.name);
+  const auto is_running = [this](const auto& each) {
+    const auto& [name, host] = each;
+    return host.empty() ? !singleton_node(name).empty()
+                        : std::ranges::count(running_actors(sim_.node(host)), name) > 0;
+  };
+  const auto have_all_run = [&] {
+    std::erase_if(pending, is_running);
+    return pending.empty();
+  };
+  if (advance_until(have_all_run, std::max<duration>(deadline - now(), {}))) return;
+  const auto& [name, host] = *pending.begin();
+  sim_.fail("all faults are healed, but the actor " + name + " does not run on " +
+            (host.empty() ? "any node" : host));
 }
 
 void simulated_cluster::await_agreement(duration deadline) {

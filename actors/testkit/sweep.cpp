@@ -6,11 +6,22 @@
 
 namespace understudy {
 
+namespace {
+
+/// A program that tosses one real coin repeats its run half of the time, so one repetition is not
+/// enough. The repetitions cost little beside the runs that shrink a plan.
+constexpr int repetitions = 8;
+
+}  // namespace
+
 scenario_error run_scenario(const std::function<void(const cluster_options&)>& scenario,
                             const cluster_options& options) {
   try {
     scenario(options);
     return std::nullopt;
+  } catch (const simulation_failure& e) {
+    // The report prints the timeline of the record.
+    return options.record && !options.record->timeline.empty() ? e.summary : e.what();
   } catch (const std::exception& e) {
     return e.what();
   }
@@ -18,28 +29,41 @@ scenario_error run_scenario(const std::function<void(const cluster_options&)>& s
 
 std::string seed_failure::report(const std::string& replay_command) const {
   std::string text = "seed " + std::to_string(seed) + " fails: " + message + "\n";
+  const auto origin =
+      is_reproducible ? ", shrunk from " + std::to_string(original_fault_count) : "";
   text += plan.faults.empty() ? "without any fault\n"
-                              : "with these faults, shrunk from " +
-                                    std::to_string(original_fault_count) + ":\n" + to_string(plan);
+                              : "with these faults" + origin + ":\n" + to_string(plan);
   text += "timeline before the failure:\n" + timeline;
+  if (!is_reproducible)
+    text +=
+        "the replay may pass, because two runs with this seed have differed: the program or the "
+        "test uses something that the seed does not determine, such as std::random_device, the "
+        "machine's clock, a thread, the order of pointers, or a variable that outlives a run\n";
   return text + "replay: " + replay_command + "\n";
 }
 
 std::optional<seed_failure> run_seed(const cluster_options& options,
                                      const checked_scenario& scenario, std::size_t shrink_runs) {
   auto run_options = options;
-  run_options.final_timeline = std::make_shared<std::string>();
-  run_options.plan = fault_plan_of(options);
-  auto outcome = scenario(run_options);
-  if (!outcome) return std::nullopt;
-  seed_failure failure{options.seed, *run_options.plan, run_options.plan->faults.size(), *outcome,
-                       *run_options.final_timeline};
-  const auto fails = [&](const fault_plan& plan) {
+  const auto record = run_options.record = std::make_shared<run_record>();
+  const auto run = [&](const fault_plan& plan) {
+    *record = {};
     run_options.plan = plan;
-    auto error = scenario(run_options);
+    return scenario(run_options);
+  };
+  const auto original = fault_plan_of(options);
+  const auto outcome = run(original);
+  if (!outcome) return std::nullopt;
+  seed_failure failure{options.seed, original, original.faults.size(), *outcome, record->timeline};
+  const auto trace_hash = record->trace_hash;
+  for (int i = 0; i < repetitions && failure.is_reproducible; ++i)
+    failure.is_reproducible = run(original) && record->trace_hash == trace_hash;
+  if (!failure.is_reproducible) return failure;
+  const auto fails = [&](const fault_plan& plan) {
+    const auto error = run(plan);
     if (!error) return false;
     failure.message = *error;
-    failure.timeline = *run_options.final_timeline;
+    failure.timeline = record->timeline;
     return true;
   };
   failure.plan = shrink(failure.plan, fails, shrink_runs);

@@ -35,14 +35,16 @@ struct seed_failure {
   std::size_t original_fault_count;  ///< The number of faults before shrinking.
   std::string message;               ///< The failure message of the run with `plan`.
   std::string timeline;              ///< The last lines of the event log of the run with `plan`.
+  /// False if runs with the same seed and plan have differed. `plan` is then not shrunk.
+  bool is_reproducible = true;
 
   /// Formats all fields as a multi-line report. `replay_command` is the command that repeats the
   /// run.
   std::string report(const std::string& replay_command) const;
 };
 
-/// Runs `scenario` with the seed of `options`. If the run fails, spends at most `shrink_runs`
-/// further runs on shrinking the fault plan.
+/// Runs `scenario` with the seed of `options`. If the run fails, repeats it to check that a replay
+/// works, and then spends at most `shrink_runs` further runs on shrinking the fault plan.
 /// @returns the failure, or nullopt if the run passed.
 std::optional<seed_failure> run_seed(const cluster_options& options,
                                      const checked_scenario& scenario,

@@ -105,7 +105,7 @@ response client::send(request outgoing) const {
   if (const char* problem = problem_of_request(outgoing))
     throw rejected{std::string{"invalid HTTP request: "} + problem};
   const auto failed = [&outgoing](const std::string& cause) {
-    return std::runtime_error{outgoing.method + " to " + host_of_url(outgoing.url) + ": " + cause};
+    return retry_after{{}, outgoing.method + " to " + host_of_url(outgoing.url) + ": " + cause};
   };
   if (!transport_) throw failed("a simulation has no network; set cluster_options::answer_http");
   if (stop_.stop_requested()) throw failed("the effect was stopped");

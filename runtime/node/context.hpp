@@ -31,6 +31,7 @@
 
 namespace understudy {
 
+class application_observer;
 class certificate_store;
 class disk_limit;
 class memory_limit;
@@ -84,6 +85,8 @@ struct node_context {
   std::shared_ptr<wall_clocks> clocks = std::make_shared<wall_clocks>();
   /// Lets the simulator check the invariants of running replicas. Null in a live node.
   std::shared_ptr<understudy::replica_inspector> inspector;
+  /// Shows the application's actors, exceptions and calls to the simulator. Null in a live node.
+  std::shared_ptr<application_observer> observer;
   /// The cluster id, which distinguishes clusters that have the same name.
   std::shared_ptr<cluster_identity> identity = std::make_shared<cluster_identity>();
   /// The event loop that runs this node's actors. In a live node, the same thread serves the

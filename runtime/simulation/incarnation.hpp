@@ -20,6 +20,7 @@ namespace understudy::sim {
 
 class world;
 class executor_port;
+class observer_port;
 
 class incarnation {
  public:
@@ -51,6 +52,7 @@ class incarnation {
 
   std::shared_ptr<disk_access> disk;
   std::shared_ptr<executor_port> executor;
+  std::shared_ptr<observer_port> observer;
   node_ptr context;
   caf::actor root;
   std::vector<caf::actor> extra_actors;

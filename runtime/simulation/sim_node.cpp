@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
@@ -9,6 +10,7 @@
 #include "runtime/simulation/ports/process_ports.hpp"
 #include "runtime/simulation/ports/sim_executor.hpp"
 #include "runtime/simulation/ports/sim_memory.hpp"
+#include "runtime/simulation/ports/sim_observer.hpp"
 #include "runtime/simulation/world.hpp"
 #include "runtime/telemetry/telemetry.hpp"
 
@@ -83,6 +85,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   context->ports.log = make_recording_sink(context->ports.log, context->telemetry);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->inspector = std::make_shared<understudy::replica_inspector>();
+  context->observer = process->observer = std::make_shared<observer_port>(process);
   context->memory = std::make_shared<memory_limit>(
       context->name, std::make_shared<sim_memory_probe>(memory_capacity_, context->inspector));
   context->identity->set_id(load_cluster_id(*context->ports.disk));
@@ -200,8 +203,9 @@ void node::freeze() {
 
 void node::abort_frozen(std::uint64_t start, std::uint64_t work, const std::string& label) {
   if (!incarnation_ || start_count_ != start) return;
-  world_.log_event(name_ + " aborts, because the handler " + label + " has not returned",
-                   severity::event);
+  const auto description = name_ + " aborts, because the handler " + label + " has not returned";
+  world_.log_event(description, severity::event);
+  if (const auto& report = world_.options().on_failure) report("node " + description);
   if (work != 0) {
     auto& storage = *incarnation_->context->ports.disk;
     const auto earlier = read_whole_file(storage, crash_ledger::file_name, 1u << 20);
@@ -275,12 +279,19 @@ void node::handle_root_exit() {
   const auto graceful = process->graceful_exit && stopping_;
   exit_message_ = "ended: " + process->exit_reason;
   world_.log_event(name_ + " " + exit_message_, graceful ? severity::info : severity::warning);
+  if (const auto& report = world_.options().on_failure; report && !graceful && !has_cause_to_exit())
+    report("node " + name_ + " has exited: " + process->exit_reason);
   for (const auto& actor : std::exchange(process->extra_actors, {}))
     world_.run_iteration(*process, [&] { caf::anon_send_exit(actor, caf::exit_reason::kill); });
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ + " outlive its root");
   terminate(graceful ? exit_kind::graceful : exit_kind::process_crash);
   schedule_restart();
+}
+
+bool node::has_cause_to_exit() {
+  return foreign_ || disk_->stats().errors > 0 || world_.nodes_with_altered_files.contains(name_) ||
+         !check_membership(*incarnation_->context->ports.disk);
 }
 
 void node::schedule_restart() {
@@ -319,6 +330,21 @@ void node::terminate(exit_kind kind) {
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
                 " are still alive after the node terminated");
+}
+
+std::vector<std::string> running_actors(const node& target) {
+  std::vector<std::string> names;
+  if (const auto* process = target.current_incarnation(); process != nullptr && process->alive)
+    for (const auto& each : process->observer->actors()) names.push_back(each.first);
+  return names;
+}
+
+bool crash_actor(node& target, std::string_view name) {
+  if (target.paused() || std::ranges::count(running_actors(target), name) == 0) return false;
+  const auto address = target.incarnation_->observer->actors().find(name)->second;
+  target.world_.log_event("crash the actor " + std::string{name} + " on " + target.name());
+  target.call([&] { kill_now(caf::actor_cast<caf::actor>(address)); });
+  return true;
 }
 
 void limit_memory(node& target, std::optional<std::uint64_t> record_bytes) {

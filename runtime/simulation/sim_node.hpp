@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -148,6 +149,7 @@ class node {
   friend class world;
   friend bool is_inside_actor(const node& any);
   friend void queue_event(node& any, std::function<void()> f);
+  friend bool crash_actor(node& target, std::string_view name);
   friend void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
 
   enum class exit_kind { power_loss, process_crash, graceful };
@@ -156,6 +158,8 @@ class node {
   void end_stall();
   void terminate(exit_kind kind);
   void handle_root_exit();
+  /// Returns true if the simulation has given the running process a reason to exit.
+  bool has_cause_to_exit();
   /// Freezes the process in a handler that has reached the stall timeout at the current time, which
   /// is ahead of the simulation. Once the simulation gets there, the process records the handler's
   /// work and exits, as the stall detector makes a real process do.
@@ -194,6 +198,13 @@ class node {
 /// node reject all writes that add data, and nullopt removes the limit. Messages and timers may
 /// add 4 KiB more. The limit takes effect with the next heartbeat, and survives restarts.
 void limit_memory(node& target, std::optional<std::uint64_t> record_bytes);
+
+/// Returns the names of the application's plain actors and frontends that are running on `target`,
+/// sorted. A singleton is listed only on the node of its instance.
+std::vector<std::string> running_actors(const node& target);
+/// Ends the actor `name` of running_actors() at once, as an exception would. The node then replaces
+/// the actor. Returns false, and does nothing, if the actor is not running or the node is paused.
+bool crash_actor(node& target, std::string_view name);
 
 /// Returns true while an actor runs on some node of the simulation to which `any` belongs.
 /// node::call() and node::spawn() are not allowed then.

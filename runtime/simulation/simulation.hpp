@@ -63,6 +63,10 @@ struct simulation_options {
   bool debug_logs = false;
   /// Answers the HTTP requests of all nodes' effects. If null, each such request fails.
   std::shared_ptr<http_transport> http = {};
+  /// If set, receives a description of each exception in the application's code, and of each
+  /// process that exits by itself. An exit is not reported if the cluster has removed the node, or
+  /// if the node's disk has had a fault. The function may run inside an actor, and must not throw.
+  std::function<void(const std::string& description)> on_failure = {};
 };
 
 /// A simulated cluster with a virtual clock, fault injection and invariant checks. Not thread-safe.

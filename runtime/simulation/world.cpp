@@ -322,9 +322,10 @@ void world::log_event(std::string message, severity level) {
   timeline_.add({now_, {}, level, std::move(message)});
 }
 
-void world::log(const incarnation& process, severity level, std::string message) {
+void world::log(const incarnation& process, severity level, std::string message, bool is_call) {
   hash_.add(message);
-  timeline_.add({now_, process.name, level, std::move(message)});
+  timeline_entry entry{now_, process.name, level, std::move(message)};
+  is_call ? timeline_.add_call(std::move(entry)) : timeline_.add(std::move(entry));
 }
 
 void world::report_violation(std::string message) {
@@ -333,9 +334,10 @@ void world::report_violation(std::string message) {
 
 void world::fail(const std::string& message) {
   failed_ = true;
-  throw simulation_failure{fmt::format("seed {}, event {}, {:.6f} s: {}\n{}", options_.seed,
-                                       event_count_, std::chrono::duration<double>(now_).count(),
-                                       message, timeline_.text())};
+  throw simulation_failure{
+      fmt::format("seed {}, event {}, {:.6f} s: {}", options_.seed, event_count_,
+                  std::chrono::duration<double>(now_).count(), message),
+      timeline_.text()};
 }
 
 }  // namespace understudy::sim

@@ -24,6 +24,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -101,7 +102,7 @@ class world {
 
   // -- logging and checks
   void log_event(std::string message, severity level = severity::info);
-  void log(const incarnation& process, severity level, std::string message);
+  void log(const incarnation& process, severity level, std::string message, bool is_call = false);
   /// Records an invariant violation. The run fails after the current event. Only the first
   /// violation is kept.
   void report_violation(std::string message);
@@ -115,6 +116,8 @@ class world {
   /// The number of calls to heal_all(). A fault that was scheduled under a lower number is ignored,
   /// which is how heal_all() cancels scheduled faults.
   std::uint64_t plan_generation = 0;
+  /// The nodes whose files a fault has damaged, or replaced by other files.
+  std::set<std::string> nodes_with_altered_files;
 
  private:
   friend void understudy::simulate_work(duration length);

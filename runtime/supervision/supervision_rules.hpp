@@ -61,6 +61,12 @@ std::size_t first_affected(strategy kind, std::size_t failed);
 /// selects a delay between half of that bound and the full bound.
 duration backoff(const restart_policy& policy, std::size_t attempt, std::uint64_t random);
 
+/// Returns true if an actor that has failed `attempt` times in a row *keeps failing*. One or two
+/// failures may come from a single bad request and its retry.
+constexpr bool is_crash_loop(std::size_t attempt) {
+  return attempt >= 3;
+}
+
 /// Counts restarts within a sliding window.
 class restart_window {
  public:

@@ -1,6 +1,7 @@
 #include "runtime/supervision/supervisor.hpp"
 
-#include "runtime/service/execute.hpp"
+#include "runtime/node/application_observer.hpp"
+#include "runtime/supervision/restart_report.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/exit_reason.hpp>
@@ -13,9 +14,6 @@
 namespace understudy {
 
 namespace {
-
-/// One or two failures in a row may come from a single bad request and its retry.
-constexpr std::size_t crash_loop_failures = 3;
 
 bool is_clean_exit(const caf::error& reason) {
   return !reason || reason == caf::exit_reason::user_shutdown;
@@ -59,7 +57,8 @@ caf::behavior supervisor::make_behavior() {
   // supervisor of many partitions exports only the children that have restarted.
   constexpr std::size_t idle_counters_max = 64;
   if (children_.size() <= idle_counters_max)
-    for (const auto& each : children_) (void)restart_counter(each);
+    for (const auto& each : children_)
+      (void)supervision::restart_counter(node(), name_, each.spec.name);
   // Start the children from a separate message, because a failed first start may already terminate
   // this actor.
   defer([this] { start_waiting(0); });
@@ -89,6 +88,13 @@ bool supervisor::start(std::size_t index) {
   } catch (...) {
     reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }
+  if (node().observer && entry.spec.restart == restart::isolated) {
+    if (reason)
+      node().observer->on_exception("the actor " + entry.spec.name,
+                                    exit_reason_text(system(), reason));
+    else
+      node().observer->on_actor_started(entry.spec.name, entry.actor);
+  }
   if (reason) {
     on_child_ended(index, reason);
     return false;
@@ -112,8 +118,8 @@ void supervisor::replace_child(std::size_t index, const std::string& reason,
   if (shutting_down_ || entry.state != phase::running) return;
   const auto attempt = entry.streak.record_failure(policy, entry.started_at, now());
   entry.replacement_delay = supervision::backoff(policy, attempt, node().ports.random->next());
-  log_restart(entry, make_error(caf::sec::runtime_error, reason), attempt,
-              *entry.replacement_delay);
+  supervision::log_restart(node(),
+                           {name_, entry.spec.name, reason, attempt, *entry.replacement_delay});
   entry.state = phase::stopping;
   kill_now(entry.actor);
 }
@@ -166,8 +172,11 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   if (may_escalate && !window_.record_restart(now())) return escalate(index, reason);
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
   const auto delay = supervision::backoff(policy_, attempt, node().ports.random->next());
-  log_restart(entry, reason, attempt, delay);
-  if (!may_escalate && attempt >= crash_loop_failures) report_crash_loop(entry, reason, delay);
+  const supervision::planned_restart next{name_, entry.spec.name,
+                                          exit_reason_text(system(), reason), attempt, delay};
+  supervision::log_restart(node(), next);
+  if (!may_escalate && supervision::is_crash_loop(attempt))
+    supervision::report_crash_loop(node(), next, policy_);
   if (strategy_ == strategy::one_for_one)
     restart_one(index, delay);
   else
@@ -177,15 +186,6 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
 bool supervisor::is_isolated(const child& entry) const {
   return entry.spec.restart == restart::isolated &&
          (!entry.spec.must_start || registry_->start_count(entry.spec.name) > 0);
-}
-
-/// The notice expires when the child has run long enough to end its streak of failures.
-void supervisor::report_crash_loop(const child& entry, const caf::error& reason, duration delay) {
-  node().notices->replace(name_ + "/" + entry.spec.name,
-                          {{.reason = entry.spec.name + " on " + node().name + " keeps failing: " +
-                                      cut_rejection_text(exit_reason_text(system(), reason)),
-                            .next_step = "remove the cause; the node keeps restarting the actor",
-                            .expires_at = now() + delay + policy_.window}});
 }
 
 void supervisor::restart_one(std::size_t index, duration delay) {
@@ -260,23 +260,6 @@ void supervisor::escalate(std::size_t index, const caf::error& reason) {
                     children_[index].spec.name + ": " + exit_reason_text(system(), reason);
   node().ports.log->write(severity::event, text);
   stop_all(make_error(caf::sec::runtime_error, text));
-}
-
-metrics::counter supervisor::restart_counter(const child& entry) {
-  return node().metrics->make_counter("understudy_restarts_total", "Restarts of supervised actors",
-                                      {{"supervisor", name_}, {"child", entry.spec.name}});
-}
-
-void supervisor::log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
-                             duration delay) {
-  const auto delay_ms = std::chrono::duration_cast<std::chrono::milliseconds>(delay);
-  restart_counter(entry).add();
-  node().ports.log->write(severity::warning, "child_restarts",
-                          {{"supervisor", name_},
-                           {"child", entry.spec.name},
-                           {"reason", exit_reason_text(system(), reason)},
-                           {"attempt", attempt},
-                           {"delay_ms", delay_ms.count()}});
 }
 
 }  // namespace understudy

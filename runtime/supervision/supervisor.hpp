@@ -119,7 +119,6 @@ class supervisor : public node_actor {
   void on_child_ended(std::size_t index, const caf::error& reason);
   void on_child_failed(std::size_t index, const caf::error& reason);
   bool is_isolated(const child& entry) const;
-  void report_crash_loop(const child& entry, const caf::error& reason, duration delay);
   void restart_one(std::size_t index, duration delay);
   void restart_group(std::size_t first, duration delay);
   // Stopping children.
@@ -128,9 +127,6 @@ class supervisor : public node_actor {
   void stop_next();
   void drain(std::size_t index);
   void escalate(std::size_t index, const caf::error& reason);
-  metrics::counter restart_counter(const child& entry);
-  void log_restart(const child& entry, const caf::error& reason, std::size_t attempt,
-                   duration delay);
 
   std::string name_;
   understudy::strategy strategy_;

@@ -17,8 +17,10 @@
 /// After every event, the simulator checks the invariants of each store and role, and the
 /// invariants across replicas (see cluster_invariants). The simulator also checks that messages
 /// between leader-follower entities are handled exactly once and in order, and runs a quarter of
-/// all effects twice. A violation throws simulation_failure with the seed and the last lines of the
-/// simulation's event log (the timeline). All durations in this header are virtual time.
+/// all effects twice. An exception in the application's code and the exit of a node are violations
+/// too, unless the test calls allow_failure(). A violation throws simulation_failure with the seed
+/// and the last lines of the simulation's event log (the timeline). All durations in this header
+/// are virtual time.
 
 #include <understudy/app.hpp>
 #include <understudy/http.hpp>
@@ -47,6 +49,14 @@
 
 namespace understudy {
 
+/// What remains of a simulated run after its cluster is gone.
+struct run_record {
+  /// The last lines of the simulation's event log.
+  std::string timeline;
+  /// A hash of all events, which two runs share only if they were the same.
+  std::uint64_t trace_hash = 0;
+};
+
 /// The size, replication settings and faults of a simulated cluster.
 struct cluster_options {
   /// The number of initial nodes, named "a" to "z" and then "za" to "zz". At most 52.
@@ -61,9 +71,8 @@ struct cluster_options {
   duration fault_duration = std::chrono::seconds{10};
   /// An explicit fault plan for simulated_cluster::run_safety_phase(), instead of a generated plan.
   std::optional<fault_plan> plan = {};
-  /// If set, receives the last lines of the simulation's event log (the timeline) when the cluster
-  /// is destroyed. A failure report can then include these lines after the cluster is gone.
-  std::shared_ptr<std::string> final_timeline = {};
+  /// If set, is filled in when the cluster is destroyed, for a failure report.
+  std::shared_ptr<run_record> record = {};
   /// The delay before a node that exited by itself is restarted, as by a process supervisor.
   duration restart_delay = std::chrono::milliseconds{200};
   /// The number of partitions of the program's first service.
@@ -106,6 +115,7 @@ cluster_config simulated_config(const std::string& service = {},
                                 const cluster_options& options = {});
 
 class elastic_operator;
+class failure_checker;
 
 /// The part of a simulated_cluster that adds and removes nodes.
 class simulated_membership {
@@ -178,6 +188,11 @@ class simulated_cluster : public simulated_membership {
                   "in a cluster, a probe replaces an effect; use read() or watch() for an entity");
     return understudy::probe<T>{probe_at({typeid(T).name(), of.key()})};
   }
+  /// Lets the run continue after each failure whose description contains `text`, from now on. A
+  /// failure is an exception in the application's code, or a node that exits by itself. Its
+  /// description names the actor or handler, the node and the exception, as in "the actor worker on
+  /// b has failed: stoi". The failure need not occur. `rejected` and `retry_after` are no failures.
+  void allow_failure(std::string text);
   /// Returns the number of dead letters in all services, as seen by the node with the most.
   std::uint64_t dead_letter_count() const;
 
@@ -198,6 +213,7 @@ class simulated_cluster : public simulated_membership {
   /// Returns the leader of the highest epoch so far, even if that node is down. Returns nullopt
   /// before the first election.
   std::optional<leadership> latest_leadership(std::uint32_t partition = 0) const {
+    if (groups_.empty()) return std::nullopt;
     return invariants_.latest_leadership(groups_.at(partition));
   }
   /// Runs the cluster until every partition has a leader.
@@ -242,8 +258,9 @@ class simulated_cluster : public simulated_membership {
   /// Tests liveness: heals all faults, restarts all nodes, and waits for the cluster to converge.
   /// Within `limit`, each partition must have a leader, and at some moment its replicas must agree
   /// and hold every entry that was ever committed. At some moment, all messages between entities
-  /// must be delivered and all effects finished. Pending timers do not count. All moves must
-  /// end first.
+  /// must be delivered and all effects finished. Pending timers do not count. At some moment,
+  /// each plain actor must run on every member, and each singleton on one. All moves must end
+  /// first.
   /// @throws simulation_failure if the cluster does not converge within `limit`.
   void run_liveness_phase(duration limit = std::chrono::seconds{20});
 
@@ -254,6 +271,8 @@ class simulated_cluster : public simulated_membership {
                     std::shared_ptr<instruments> attached);
   std::shared_ptr<detail::probe_state> probe_at(const detail::call_address& address);
   void await_agreement(duration deadline);
+  void await_actors(duration deadline);
+  std::string locate_leader() const;
   std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
   bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
@@ -272,8 +291,12 @@ class simulated_cluster : public simulated_membership {
   /// The names of the services, or nullopt if the cluster runs a `node_program`.
   std::optional<std::set<std::string, std::less<>>> service_names_;
   partitioning partitions_;
-  std::vector<std::string> groups_;  ///< The group names, by partition index.
-  std::shared_ptr<std::string> final_timeline_;
+  /// The group names, by partition index. Empty if the program has no replicated first service.
+  std::vector<std::string> groups_;
+  /// The names of the plain actors, with true for a singleton.
+  std::map<std::string, bool> actors_;
+  std::shared_ptr<run_record> record_;
+  std::shared_ptr<failure_checker> failures_;
   cluster_invariants invariants_;
   mutable simulation sim_;
   fault_plan plan_;

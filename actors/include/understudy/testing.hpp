@@ -24,7 +24,7 @@
 ///
 /// The sweep stops at the first failing seed. The report contains the seed, the shortest failing
 /// fault plan that was found, the last lines of the simulation's event log, and the command that
-/// replays the run.
+/// replays the run. The sweep repeats the failing run, and the report says if the runs differ.
 
 #include <understudy/simulated_cluster.hpp>
 

@@ -30,6 +30,7 @@ std::vector<node_span> role_log::finish(duration time) {
 std::vector<fault_span> fault_spans(const fault_plan& plan) {
   std::vector<fault_span> spans;
   for (const auto& each : plan.faults) {
+    if (each.kind == fault_kind::crash_actor) continue;  // The lab compares only services.
     auto description = to_string(each.kind);
     for (const auto& node : each.nodes) description += " " + node;
     spans.push_back({std::move(description), each.at, each.at + each.lasts});

@@ -19,6 +19,7 @@ using k = fault_kind;
 // - `damage_file` can hit a file without which the node refuses to start.
 // - `disk_rollback` is undetectable if no peer has seen the node's later writes.
 // - `hold_large` has no effect on most services, which send no large frames.
+// `crash_actor` has a high weight, because all actors of all nodes share its faults.
 constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::crash, "crash", 1, unbounded, 0, -1, 1, 2},
     {k::kill, "kill", 1, unbounded, 0, -1, 1, 1},
@@ -30,6 +31,7 @@ constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::clone, "clone", 2, 2, 0, -1, 0, 1},
     {k::pause, "pause", 1, unbounded, 0, -1, 1, 1},
     {k::stall, "stall", 1, unbounded, 0, -1, 1, 2},
+    {k::crash_actor, "crash_actor", 0, unbounded, 0, -1, 2, 10},
     {k::partition, "partition", 1, unbounded, 0, -1, 1, 3},
     {k::partition_one_way, "partition_one_way", 1, unbounded, 0, -1, 0, 1},
     {k::partition_ring, "partition_ring", 3, unbounded, 0, -1, 0, 1},

@@ -32,6 +32,9 @@ enum class fault_kind : std::uint8_t {
   /// The node's event loop is blocked, but the node still sends busy heartbeats, which tell peers
   /// that the process is alive.
   stall,
+  /// One running actor of the application ends at once, as after an exception. The simulator picks
+  /// at random among those that match `nodes` and `actor`, either of which may be empty.
+  crash_actor,
   // -- Network faults.
   partition,          ///< `nodes` are isolated from all other nodes, in both directions.
   partition_one_way,  ///< Frames from `nodes` to all other nodes are dropped.

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
 #include <utility>
 
 namespace understudy {
@@ -72,10 +73,11 @@ class kind_sampler {
  public:
   explicit kind_sampler(const generator_options& generator) {
     for (const auto& each : all_fault_kinds()) {
-      total_weight_ += weight_of(each, generator);
+      if (each.kind != fault_kind::crash_actor) total_weight_ += weight_of(each, generator);
       cumulative_weights_.push_back(total_weight_);
     }
   }
+  std::uint64_t total_weight() const { return total_weight_; }
   bool empty() const { return total_weight_ == 0; }
   fault_kind sample(sim::random_stream& random) const {
     const auto drawn = random.between(0, total_weight_ - 1);
@@ -147,6 +149,44 @@ std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind k
   return targets;
 }
 
+/// Returns the faults of all kinds other than `crash_actor`, in the order of their start.
+std::vector<fault> draw_machine_faults(std::uint64_t seed, const std::vector<std::string>& nodes,
+                                       const generator_options& generator) {
+  std::vector<fault> faults;
+  const kind_sampler kinds{generator};
+  if (kinds.empty()) return faults;
+  const auto profile = profile_of(generator);
+  sim::random_stream random{seed};
+  duration start{0};
+  for (;;) {
+    start += random.between(profile.gap_min, profile.gap_max);
+    if (start >= generator.length) return faults;
+    fault f{
+        start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
+    f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
+    f.amount = random_amount(random, f.kind, profile);
+    if (f.nodes.size() >= traits_of(f.kind).nodes_min) faults.push_back(std::move(f));
+  }
+}
+
+/// Returns the crashes of actors, in the order of their start. They come on top of the other
+/// faults, and from a random stream of their own, so that a program without actors loses no fault
+/// to them.
+std::vector<fault> draw_actor_crashes(std::uint64_t seed, const generator_options& generator) {
+  std::vector<fault> faults;
+  const auto weight = weight_of(traits_of(fault_kind::crash_actor), generator);
+  if (weight == 0) return faults;
+  const auto total_weight = weight + kind_sampler{generator}.total_weight();
+  const auto profile = profile_of(generator);
+  auto random = sim::seed_tree{seed}.stream("actor crashes");
+  for (duration start{0};;) {
+    start += random.between(profile.gap_min, profile.gap_max);
+    if (start >= generator.length) return faults;
+    if (random.between(1, total_weight) <= weight)
+      faults.push_back({start, {}, fault_kind::crash_actor, {}});
+  }
+}
+
 }  // namespace
 
 std::string to_string(intensity level) {
@@ -162,6 +202,7 @@ std::string to_string(const fault& f) {
   using seconds = std::chrono::duration<double>;
   auto text = fmt::format("at {:.3f} s for {:.3f} s: {}", seconds{f.at}.count(),
                           seconds{f.lasts}.count(), to_string(f.kind));
+  if (!f.actor.empty()) text += " " + f.actor + (f.nodes.empty() ? "" : " on");
   for (const auto& name : f.nodes) text += " " + name;
   return f.amount == 0 ? text : fmt::format("{} ({:.3f})", text, f.amount);
 }
@@ -175,20 +216,11 @@ std::string to_string(const fault_plan& plan) {
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
                            const generator_options& generator) {
   fault_plan plan{{}, generator.length};
-  const kind_sampler kinds{generator};
-  if (nodes.empty() || kinds.empty()) return plan;
-  const auto profile = profile_of(generator);
-  sim::random_stream random{seed};
-  duration start{0};
-  for (;;) {
-    start += random.between(profile.gap_min, profile.gap_max);
-    if (start >= generator.length) return plan;
-    fault f{
-        start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
-    f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
-    f.amount = random_amount(random, f.kind, profile);
-    if (f.nodes.size() >= traits_of(f.kind).nodes_min) plan.faults.push_back(std::move(f));
-  }
+  if (nodes.empty()) return plan;
+  std::ranges::merge(draw_machine_faults(seed, nodes, generator),
+                     draw_actor_crashes(seed, generator), std::back_inserter(plan.faults), {},
+                     &fault::at, &fault::at);
+  return plan;
 }
 
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,

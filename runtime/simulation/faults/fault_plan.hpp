@@ -30,6 +30,8 @@ struct fault {
   std::vector<std::string> nodes;
   /// The strength of the fault, such as a probability or a delay. The unit depends on `kind`.
   double amount = 0;
+  /// Only for fault_kind::crash_actor: the name of the actor, or empty for any actor.
+  std::string actor = {};
 
   /// Compares all fields.
   bool operator==(const fault&) const = default;

@@ -4,9 +4,12 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/world.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -62,6 +65,7 @@ undo_action restore_disk(world& sim, node& target, bool copied) {
     if (!sim.may_lose_disk(target.name())) return;
     target.crash();
     target.disk().restore(backup, copied);
+    sim.nodes_with_altered_files.insert(target.name());
     target.start();
   };
 }
@@ -70,6 +74,7 @@ undo_action clone_disk(world& sim, node& from, node& to) {
   if (!to.running() || !sim.may_lose_disk(to.name())) return {};
   to.crash();
   to.disk().restore(from.disk().back_up(), true);
+  sim.nodes_with_altered_files.insert(to.name());
   return [&to] { to.start(); };
 }
 
@@ -78,6 +83,7 @@ undo_action damage_stored_file(world& sim, node& target) {
   auto random = sim.seeds().stream("damage/" + std::to_string(sim.event_count()));
   const auto damage = damage_random_file(target.disk(), random);
   if (!damage) return {};
+  sim.nodes_with_altered_files.insert(target.name());
   sim.log_event("on " + target.name() + ", " + to_string(*damage));
   return [&target] {
     target.kill();
@@ -176,6 +182,7 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::slow_handlers:
       delay_handlers(target, amount_as_delay(f));
       return [&target] { delay_handlers(target, {}); };
+    case fault_kind::flip_bits: sim.nodes_with_altered_files.insert(target.name()); [[fallthrough]];
     default: return inject_disk_fault(target.disk(), f);
   }
 }
@@ -244,6 +251,24 @@ bool inject_link_fault(world& sim, const fault& f) {
   }
 }
 
+/// Crashes one of the running actors that match `f`. Each actor draws a lot that depends only on
+/// its name, its node and the time, so shrinking other faults away does not change the choice.
+void crash_one_actor(world& sim, const fault& f) {
+  std::map<std::uint64_t, std::pair<node*, std::string>> by_lot;
+  for (const auto& name : f.nodes.empty() ? node_names(sim, true) : f.nodes) {
+    auto& host = sim.find(name);
+    for (const auto& actor : running_actors(host)) {
+      if (host.paused() || (!f.actor.empty() && actor != f.actor)) continue;
+      auto lots = sim.seeds().stream(fmt::format("crash/{}/{}/{}", sim.now().count(), name, actor));
+      by_lot[lots.next()] = {&host, actor};
+    }
+  }
+  if (!by_lot.empty())
+    crash_actor(*by_lot.begin()->second.first, by_lot.begin()->second.second);
+  else if (!f.actor.empty())
+    sim.log_event("no running actor matches the fault " + to_string(f), severity::warning);
+}
+
 undo_action inject_fault(world& sim, const fault& f) {
   if (inject_link_fault(sim, f)) return {};
   if (traits_of(f.kind).nodes_max > 0) return inject_on_nodes(sim, f);
@@ -282,6 +307,7 @@ void schedule_fault(world& sim, const fault& f) {
   sim.schedule_call(f.at, [&sim, f, generation = sim.plan_generation] {
     if (generation != sim.plan_generation) return;
     const auto resolved = resolve_targets(sim, f);
+    if (f.kind == fault_kind::crash_actor) return crash_one_actor(sim, resolved);
     sim.log_event("fault: " + to_string(resolved));
     if (resolved.nodes.size() < traits_of(f.kind).nodes_min)
       return;  // Two targets resolved to the same node, as in a link from the leader to the leader.

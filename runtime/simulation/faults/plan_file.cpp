@@ -66,12 +66,16 @@ double read_amount(const toml_reader& reader, const fault_traits& kind) {
 }
 
 fault read_fault(const toml_reader& reader) {
-  reader.allow_only({"at", "lasts", "kind", "nodes", "amount"});
+  reader.allow_only({"at", "lasts", "kind", "nodes", "amount", "actor"});
   const auto& kind = read_kind(reader, "kind", reader.string("kind"));
   fault f{read_duration(reader, "at"), duration{0}, kind.kind, reader.strings_or("nodes", {}), 0};
   if (reader.has("lasts")) f.lasts = read_duration(reader, "lasts");
   check_nodes(reader, kind, f.nodes);
   f.amount = read_amount(reader, kind);
+  if (!reader.has("actor")) return f;
+  if (f.kind != fault_kind::crash_actor)
+    reader.fail("actor", std::string{kind.name} + " takes no actor");
+  f.actor = reader.string("actor");
   return f;
 }
 
@@ -138,6 +142,7 @@ std::string format_toml(const fault& f) {
       text += (&name == &f.nodes.front() ? "" : ", ") + toml_string(name);
     text += "]\n";
   }
+  if (!f.actor.empty()) text += "actor = " + toml_string(f.actor) + "\n";
   if (traits_of(f.kind).takes_amount()) text += "amount = " + format_toml(f.amount) + "\n";
   return text;
 }

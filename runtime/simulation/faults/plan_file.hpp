@@ -16,6 +16,11 @@
 ///   kind = "loss"
 ///   amount = 0.3
 ///
+///   [[fault]]
+///   at = "3s"
+///   kind = "crash_actor"
+///   actor = "worker"                 # optional, as is `nodes`
+///
 ///   [generate]                       # adds random faults, derived from the run's seed
 ///   intensity = "rough"              # calm | rough | brutal
 ///   length = "10s"

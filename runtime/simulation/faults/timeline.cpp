@@ -16,12 +16,28 @@ std::string to_string(const timeline_entry& entry) {
 void timeline::add(timeline_entry entry) {
   if (entries_.size() >= entries_max_) entries_.pop_front();
   entries_.push_back(std::move(entry));
+  ++added_count_;
+}
+
+void timeline::add_call(timeline_entry entry) {
+  if (calls_.size() >= entries_max_) calls_.pop_front();
+  calls_.push_back({std::move(entry), added_count_});
 }
 
 std::string timeline::text(std::size_t last_entries) const {
   std::string result;
-  auto from = entries_.size() - std::min(last_entries, entries_.size());
-  for (auto i = from; i < entries_.size(); ++i) result += to_string(entries_[i]) + "\n";
+  auto call = calls_.size() - std::min(last_entries, calls_.size());
+  const auto add_calls_up_to = [&](std::uint64_t position) {
+    for (; call < calls_.size() && calls_[call].position <= position; ++call)
+      result += to_string(calls_[call].entry) + "\n";
+  };
+  const auto dropped = added_count_ - entries_.size();
+  for (auto i = entries_.size() - std::min(last_entries, entries_.size()); i < entries_.size();
+       ++i) {
+    add_calls_up_to(dropped + i);
+    result += to_string(entries_[i]) + "\n";
+  }
+  add_calls_up_to(added_count_);
   return result;
 }
 

@@ -1,11 +1,15 @@
 #pragma once
 /// The chronological log of a simulated run, with the nodes' log messages and the injected faults.
 /// The timeline keeps only the newest entries, so memory usage is independent of the run's length.
+///
+/// The application's calls are kept apart, because a busy second of calls would otherwise push out
+/// the faults and elections that explain a failure.
 
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/log_sink.hpp"
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <string>
 
@@ -27,15 +31,26 @@ class timeline {
   explicit timeline(std::size_t entries_max = 20'000) : entries_max_(entries_max) {}
 
   void add(timeline_entry entry);
+  /// Adds the start or the outcome of a call.
+  void add_call(timeline_entry entry);
+  /// Returns the entries other than calls.
   const std::deque<timeline_entry>& entries() const { return entries_; }
-  /// Returns the newest `last_entries` entries, one entry per line.
+  /// Returns the newest `last_entries` entries, merged with as many of the newest calls, one entry
+  /// per line.
   std::string text(std::size_t last_entries = 50) const;
-  /// Returns the number of retained entries whose message contains `text`.
+  /// Returns the number of retained entries() whose message contains `text`.
   std::size_t count(std::string_view text) const;
 
  private:
+  struct call_entry {
+    timeline_entry entry;
+    std::uint64_t position = 0;  ///< The number of other entries that were added before the call.
+  };
+
   std::size_t entries_max_;
   std::deque<timeline_entry> entries_;
+  std::uint64_t added_count_ = 0;
+  std::deque<call_entry> calls_;
 };
 
 }  // namespace understudy::sim

@@ -173,6 +173,7 @@ TEST_F(PlainActor, HandlesADuplicatedRequestOnce) {
 }
 
 TEST_F(PlainActor, ReportsEachKindOfFailure) {
+  cluster_.allow_failure("broken");
   EXPECT_EQ(ping("c", 13).error_message(), "unlucky");
   EXPECT_THAT(ping("z").error_message(), HasSubstr("no node named \"z\""));
   const auto broken = ping("c", 666);
@@ -196,6 +197,7 @@ std::string notices_of(courier_cluster& cluster, const char* node) {
 }
 
 TEST_F(PlainActor, FailsOnEveryRequestWithoutAffectingItsNode) {
+  cluster_.allow_failure("broken");
   for (int i = 0; i < 120; ++i) {
     (void)ping("c", 666);
     cluster_.advance(500ms);
@@ -227,11 +229,13 @@ TEST(PlainActorThatCannotStart, StartsOnceItCanWhileTheServicesServe) {
   for (const bool connects_early : {false, true}) {
     bool is_up = false;
     courier_cluster cluster{
-        {}, [&] {
+        {},
+        [&] {
           auto application = courier_app();
           application.actors = {us::on_each_node<importer>("importer", &is_up, connects_early)};
           return application;
-        }};
+        },
+        "the database is down"};
     cluster.advance(60s);
     ASSERT_TRUE(cluster.node("a").running());
     EXPECT_TRUE(add_one(cluster, "a").wait().done());

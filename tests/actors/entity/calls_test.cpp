@@ -86,6 +86,7 @@ TEST(RejectionCode, ReachesTheCallerInEveryPattern) {
   for (const auto pattern : {leader_follower, leader_leader, leaderless}) {
     us::simulated_cluster cluster{{.seed = us::test_seed(), .replication = pattern},
                                   us::service{"shop"}.add<stock>("stock")};
+    cluster.allow_failure("the handler Stop");
     cluster.advance(3s);
     for (const auto& name : cluster.nodes()) {
       auto& client = cluster.client_at(name);

@@ -19,9 +19,12 @@ inline us::app courier_app() {
 
 class courier_cluster : public us::simulated_cluster {
  public:
+  /// By default, allows the exception of Behavior::BUG.
   explicit courier_cluster(us::cluster_options options = {},
-                           const us::app_factory& factory = courier_app)
+                           const us::app_factory& factory = courier_app,
+                           const std::string& allowed_failure = "secret index")
       : simulated_cluster(std::move(options), factory) {
+    allow_failure(allowed_failure);
     if (!wait_for_leader()) throw std::runtime_error{"the cluster has no leader"};
   }
 

@@ -36,6 +36,7 @@ class flows_cluster : public us::simulated_cluster {
   explicit flows_cluster(us::cluster_options options = {},
                          std::function<us::service()> factory = flows_service<>)
       : simulated_cluster(std::move(options), std::move(factory)) {
+    allow_failure("has failed: attempt ");  // The effect `outside` fails unless it is a probe.
     if (!wait_for_leader()) throw std::runtime_error{"the cluster has no leader"};
   }
 

@@ -141,7 +141,7 @@ class Handler : public testing::TestWithParam<us::replication_pattern> {
  protected:
   std::size_t log_count(const std::string& text) { return cluster.world().timeline().count(text); }
 
-  courier_cluster cluster{{.seed = us::test_seed(), .replication = GetParam()}, club_app};
+  courier_cluster cluster{{.seed = us::test_seed(), .replication = GetParam()}, club_app, "secret"};
 };
 
 TEST_P(Handler, ReadsItsRequestAnyNumberOfTimesThroughEveryNode) {

@@ -80,14 +80,14 @@ TEST(SimulatedHttp, RetriesAnEffectUnderTheSameIdempotencyKey) {
 }
 
 TEST(SimulatedHttp, FailsWithoutAFunctionThatAnswers) {
-  const auto timeline = std::make_shared<std::string>();
+  const auto record = std::make_shared<us::run_record>();
   {
-    us::simulated_cluster cluster{{.final_timeline = timeline}, hotel};
+    us::simulated_cluster cluster{{.record = record}, hotel};
     ASSERT_TRUE(cluster.wait_for_leader());
     ASSERT_TRUE(cluster.client_at("a").call<Lookup>(desk).wait().done());
     cluster.advance(5s);
   }
-  EXPECT_THAT(*timeline, testing::HasSubstr("set cluster_options::answer_http"));
+  EXPECT_THAT(record->timeline, testing::HasSubstr("set cluster_options::answer_http"));
 }
 
 }  // namespace

@@ -132,6 +132,7 @@ TEST(ActorLimits, StopAHandlerBeforeItAllocatesAHugeReply) {
 
 TEST_P(RequestLimits, ReportMisuseOfTheApiAsABug) {
   auto cluster = cluster_of(limited_service);
+  cluster.allow_failure("careless");
   const us::ref<careless> target{"c"};
   auto& client = cluster.client_at("a");
   EXPECT_THAT(client.call<Count>(target).wait().error_message(), HasSubstr("internal error"));

@@ -142,6 +142,7 @@ TEST_P(EndlessHandler, BecomesADeadLetterAfterTwoStalls) {
     // A node needs longer to restart than the others need to elect a leader.
     courier_cluster cluster{
         {.timing = short_stalls, .restart_delay = 2s, .replication = GetParam()}};
+    cluster.allow_failure("has not returned");
     cluster.advance(2s);
     if (is_timer)
       cluster.arm("k", 100, "", Behavior::HANG);
@@ -164,6 +165,7 @@ TEST_P(EndlessHandler, InAPeriodicTaskIsParkedAfterTwoStalls) {
   };
   courier_cluster cluster{{.timing = short_stalls, .restart_delay = 2s, .replication = GetParam()},
                           with_task};
+  cluster.allow_failure("has not returned");
   cluster.advance(45s);
   EXPECT_EQ(count_restarts(cluster), 2u) << cluster.world().timeline().text(60);
   EXPECT_TRUE(cluster.has_logged("periodic task 1 of courier is parked"));
@@ -284,6 +286,7 @@ TEST_P(SlowWorkSweep, KeepsOtherEntitiesAnswering) {
        .acknowledge = us::acknowledgement::quorum},
       3, [&](const us::cluster_options& options) {
         courier_cluster cluster{options};
+        cluster.allow_failure("has not returned");
         ASSERT_TRUE(cluster.arm("endless", 3000, "", Behavior::HANG).done());
         for (const std::string key : {"p", "q", "r"})
           ASSERT_TRUE(emit_many(cluster.client_at("b"), key, key, 60).wait().done());

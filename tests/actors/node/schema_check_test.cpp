@@ -337,6 +337,7 @@ TEST(SchemaRules, NameAnOverrideThatCoversBothTheCatalogAndAPendingVersion) {
 class SchemaCheck : public testing::Test {
  protected:
   void SetUp() override {
+    cluster_.allow_failure("has exited");  // The tests check exit_of().
     ASSERT_TRUE(cluster_.wait_for_leader());
     cluster_.advance(2s);
   }

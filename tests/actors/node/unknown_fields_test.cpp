@@ -201,6 +201,7 @@ TEST(Upgrade, AnOldLeaderRejectsTheCallOfAnEntityWithNewFields) {
 
 TEST(Upgrade, MessagesTimersAndEffectsWithNewFieldsWaitForTheUpgrade) {
   mixed_cluster run{{.seed = us::test_seed(), .partitions = 2}};
+  run.cluster.allow_failure("the other bank is down");
   std::map<std::uint32_t, std::string> key_in;
   for (char key = 'a'; key_in.size() < 2; ++key)
     key_in[us::partition_of({&key, 1}, 2)] = std::string(1, key);

@@ -90,6 +90,7 @@ TEST_P(EitherPlacement, RepliesAtOnceOrLaterAndExecutesDuplicatesOnce) {
 }
 
 TEST_P(EitherPlacement, KeepsItsObjectAfterARejectionButNotAfterABug) {
+  cluster.allow_failure("crashed on purpose");
   ASSERT_TRUE(take().done());
   const auto refused = client().call<Decline>(desk).wait();
   EXPECT_TRUE(refused.handler_failed());

@@ -430,6 +430,7 @@ TEST(Tracing, EndsTheTraceOfAnEndlessChain) {
 
 TEST(Tracing, EndsTheTraceOfAFlowThatLoopsAndOfAnEffectThatKeepsFailing) {
   traced_cluster cluster;
+  cluster->allow_failure("closed");
   (void)cluster.client().call<loops::Begin>(ref<carousel>{"c"}, [](auto) {},
                                             {.traceparent = sampled});
   (void)cluster.client().call<loops::Knock>(ref<runner>{"r"}, [](auto) {},
@@ -483,6 +484,7 @@ const setup with_collector{{"http://collector:4318/v1/traces", 0}};
 
 TEST(SpanExporter, PostsEachSpanOnceAlsoBeforeAShutdown) {
   traced_cluster cluster{with_collector};
+  cluster->allow_failure("the SDK has failed");
   cluster.hook_throws = true;  // The program's hook does not disturb the exporter.
   cluster.run<loops::Hop>(0);
   EXPECT_EQ(cluster.metric("understudy_spans_dropped_total", "hook_failed"), 1);

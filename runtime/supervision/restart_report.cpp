@@ -1,0 +1,32 @@
+#include "runtime/supervision/restart_report.hpp"
+
+#include "runtime/service/execute.hpp"
+
+namespace understudy::supervision {
+
+metrics::counter restart_counter(const node_context& node, const std::string& supervisor,
+                                 const std::string& child) {
+  return node.metrics->make_counter("understudy_restarts_total", "Restarts of supervised actors",
+                                    {{"supervisor", supervisor}, {"child", child}});
+}
+
+void log_restart(const node_context& node, const planned_restart& next) {
+  restart_counter(node, next.supervisor, next.child).add();
+  node.ports.log->write(severity::warning, "child_restarts",
+                        {{"supervisor", next.supervisor},
+                         {"child", next.child},
+                         {"reason", next.reason},
+                         {"attempt", next.attempt},
+                         {"delay_ms", next.delay / std::chrono::milliseconds{1}}});
+}
+
+void report_crash_loop(const node_context& node, const planned_restart& next,
+                       const restart_policy& policy) {
+  node.notices->replace(next.supervisor + "/" + next.child,
+                        {{.reason = next.child + " on " + node.name +
+                                    " keeps failing: " + cut_rejection_text(next.reason),
+                          .next_step = "remove the cause; the node keeps restarting the actor",
+                          .expires_at = node.ports.clock->now() + next.delay + policy.window}});
+}
+
+}  // namespace understudy::supervision

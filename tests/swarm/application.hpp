@@ -6,6 +6,7 @@
 ///   an inbox, where the workload finds work that was lost or repeated.
 /// - `depot`, which takes the inboxes, so that messages cross services and patterns.
 /// - `echo`, a stateless service, and `desk`, a singleton.
+/// - The actors of plain_actors.hpp, which the deployment adds.
 /// - `counter`, which the second version of the program adds. That version also inserts a step.
 
 #include <understudy/app.hpp>

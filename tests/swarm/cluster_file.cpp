@@ -91,6 +91,7 @@ void draw_services(cluster_file& file, choices& draw) {
   if (!file.shared.contains("service.shop") || draw.on("kv", 0.3)) file.shared["service.kv"];
   if (draw.on("echo", 0.25)) file.shared["service.echo"]["replication"] = "'none'";
   if (draw.on("desk", 0.3)) file.shared["singleton.desk"];
+  if (draw.on("actors", 0.35)) file.shared["singleton.chief"];
   const auto tables = replicated_tables(file);
   if (const auto list =
           draw.pick<std::string>("witnesses", {}, {"['c']", "['a']", "['b', 'e']"}, 0.15);
@@ -105,9 +106,10 @@ void draw_services(cluster_file& file, choices& draw) {
                                             {"addresses", "['192.0.2.1/24']"},
                                             {"interface", "'eth0'"}});
     });
-  for (const auto& each : {tables.front(), std::string{"singleton.desk"}})
+  for (const auto& each :
+       {tables.front(), std::string{"singleton.desk"}, std::string{"singleton.chief"}})
     if (file.shared.contains(each) &&
-        (each == "singleton.desk" || file.shared[each].contains("addresses")))
+        (each.starts_with("singleton.") || file.shared[each].contains("addresses")))
       draw_keys(file, draw, each, lease_keys, 0.3);
 }
 
@@ -162,7 +164,7 @@ void draw_settings(cluster_file& file, choices& draw, double share) {
 }
 
 void draw_node(cluster_file& file, choices& draw, const std::string& name) {
-  if (draw.on("priorities", 0.3))
+  if (draw.on("priorities", file.shared.contains("singleton.chief") ? 0.6 : 0.3))
     draw_keys(file, draw, name, {{"priority", {"0", "2", "100"}}}, 0.5);
   if (draw.on("weights", 0.2)) draw_keys(file, draw, name, {{"weight", {"2", "1000"}}}, 0.5);
   if (draw.on("zones", 0.3)) draw_keys(file, draw, name, {{"zone", {"'x'", "'y'", "'z'"}}}, 0.9);

@@ -95,6 +95,7 @@ deployment::deployment(const scenario& plan)
       console_(world_, config()) {
   damage.forgets_keys = plan.forgets_keys;
   outside.now = [this] { return world_.now(); };
+  actors.world = &world_;
   addresses.attach(world_);
   add_checks();
   for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
@@ -184,6 +185,7 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
   auto listed = *machines.at(node->name).file.parse();
   if (!listed.users.empty()) listed.file_users = first_users();
   auto application = make_application(listed, outside);
+  add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
   auto started = is_foreign ? listed : configure(*node, listed, node_language_of(application, {}));
   const auto valid =
       started ? validate_data_directory(*started, *node->ports.disk) : started.error();
@@ -303,9 +305,9 @@ void deployment::record_reported_gaps() {
       for (const auto& file : damage.files[each->node])
         if (file.path.ends_with(".log") && text.find(parent_of(file.path)) != text.npos)
           excuses_.withdraw_unnoticed(each->node, file.path);
-    if (text.starts_with("child_restarts") && each->time <= unreadable_until_[each->node])
+    if (is_framework_restart(text) && each->time <= unreadable_until_[each->node])
       excuses_.add(each->node, loss_cause::disk);
-    if (text.starts_with("child_restarts"))
+    if (is_framework_restart(text))
       for (const auto& file : damage.unread_files[each->node])
         excuses_.add(each->node, loss_cause::disk, duration{}, file.path);
     if (text.find("the loss journal may omit lost writes") != text.npos)

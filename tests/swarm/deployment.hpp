@@ -14,6 +14,7 @@
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/excuses.hpp"
 #include "tests/swarm/journal_reader.hpp"
+#include "tests/swarm/plain_actors.hpp"
 #include "tests/swarm/scenario.hpp"
 #include "tests/swarm/statistics.hpp"
 
@@ -74,6 +75,7 @@ class deployment {
  public:
   /// Starts all nodes of the plan's file.
   explicit deployment(const scenario& plan);
+  ~deployment() { actors.world = nullptr; }
 
   simulation& world() { return world_; }
   simulated_console& console() { return console_; }
@@ -122,6 +124,7 @@ class deployment {
   std::map<std::string, machine> machines;
   swarm::damage damage;
   outside_world outside;
+  actor_ledger actors;
   journal_reader journals;
   statistics stats;
   vip_tracker addresses;
@@ -150,6 +153,7 @@ class deployment {
   duration sync_interval_of(const std::string& service) const;
   void check_recovered(sim::node& node);
 
+  actor_ledger foreign_actors_;  ///< Records nothing.
   bool has_tight_limits_;
   bool has_restless_clocks_;
   std::deque<cluster_config> versions_;

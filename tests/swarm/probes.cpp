@@ -66,6 +66,8 @@ std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
       }
     if (cluster.config().find_singleton("desk") && is_wanted("desk"))
       add("desk", client.call<Once>(ref<desk>{}));
+    if (cluster.config().find_singleton("chief") && is_wanted("chief"))
+      add("chief", client.call<Chore>(ref<chief>{}, [](auto out) { out.setId(UINT64_MAX); }));
   }
   (void)cluster.world().run_until([&] { return *pending == 0; },
                                   5 * cluster.config().timing.request_timeout);
@@ -174,9 +176,10 @@ bool is_flapping(deployment& cluster, const std::string& reason) {
     if (each.time <= since) return false;
     const bool is_new_leader = each.message.find(" role=leader ") != each.message.npos &&
                                each.message.find(metadata_group_name) == each.message.npos;
-    const bool is_new_holder = each.message.starts_with("desk: instance started");
-    return each.message.starts_with("child_restarts") ||
-           (is_new_holder && reason == "no node runs the singleton desk") ||
+    const auto started = each.message.find(": instance started");
+    return is_framework_restart(each.message) ||
+           (started != each.message.npos &&
+            reason == "no node runs the singleton " + each.message.substr(0, started)) ||
            (is_new_leader && reason.find(" no leader") != reason.npos);
   });
 }
@@ -338,8 +341,9 @@ std::string find_false_signal(deployment& cluster) {
       reason = cluster.console().unready_reason(name);
     }
     for (const auto& each : probes)
-      if (reason.empty() && each.node == name && each.group != "desk" && !each.is_served() &&
-          !is_frozen_elsewhere(cluster, each) && !is_explained_by_slow_handler(cluster, each))
+      if (reason.empty() && each.node == name && !cluster.config().find_singleton(each.group) &&
+          !each.is_served() && !is_frozen_elsewhere(cluster, each) &&
+          !is_explained_by_slow_handler(cluster, each))
         return "a node is ready, but does not serve " + each.describe();
     if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
     // A retiring replica on a hung disk cannot catch up, although the other replicas serve.

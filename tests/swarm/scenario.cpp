@@ -3,6 +3,7 @@
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/workload.hpp"
 
+#include <capnp/dynamic.h>
 #include <fmt/ranges.h>
 
 namespace understudy::swarm {
@@ -29,7 +30,9 @@ void draw_faults(scenario& plan, choices& draw) {
   const auto share = one_of<double>(random, {0.0, 0.1, 0.25, 0.5});
   // The operator joins, removes and upgrades nodes, and `scenario::load` slows the handlers.
   for (const auto& each : all_fault_kinds()) {
-    if (each.kind == fault_kind::slow_links || each.kind == fault_kind::lossy_links)
+    if (each.kind == fault_kind::crash_actor)
+      recipe.weights[each.kind] = 0;  // See actor_plan.
+    else if (each.kind == fault_kind::slow_links || each.kind == fault_kind::lossy_links)
       recipe.weights[each.kind] = draw.on(to_string(each.kind), share) ? 1 : 0;
     else if (each.kind != fault_kind::slow_handlers && each.kind != fault_kind::damage_file)
       recipe.weights[each.kind] = random.bernoulli(each.weight > 1 ? 0.5 : share) &&
@@ -131,6 +134,31 @@ void draw_own_tables(scenario& plan, choices& draw) {
   }
 }
 
+actor_plan draw_actor_plan(choices& draw) {
+  actor_plan plan{.calls = draw.pick("chores", 40, {0, 10, 200}),
+                  .acts = {},
+                  .has_long_timeouts = draw.on("long_timeouts"),
+                  .crashes = draw.pick("actor_crashes", 0, {1, 3, 12}),
+                  .broken_starts = draw.pick("broken_starts", 0, {1, 3}, 0.4),
+                  .drills = {}};
+  for (const auto each : capnp::Schema::from<Chore::Act>().getEnumerants())
+    if (draw.on(std::string{"chore."} + each.getProto().getName().cStr()))
+      plan.acts.push_back(static_cast<Chore::Act>(each.getOrdinal()));
+  for (const std::string each : {"calls", "worker_fails", "chief_fails", "chief_fails_everywhere",
+                                 "worker_lost", "chief_lost"})
+    if (draw.on("drill." + each, each == "calls" ? 0.6 : 0.2)) plan.drills.push_back(each);
+  return plan;
+}
+
+std::string describe_actors(const actor_plan& plan) {
+  names acts;
+  for (const auto each : plan.acts) acts.emplace_back(kj::str(each).cStr());
+  return fmt::format("{} chores{}: {}; {} crashes of actors, {} broken starts; drills: {}\n",
+                     plan.calls, plan.has_long_timeouts ? " with long timeouts" : "",
+                     fmt::join(acts, ", "), plan.crashes, plan.broken_starts,
+                     fmt::join(plan.drills, ", "));
+}
+
 }  // namespace
 
 scenario draw_scenario(choices& draw) {
@@ -168,6 +196,7 @@ scenario draw_scenario(choices& draw) {
   plan.requests = draw.pick("requests", 300, {0, 20, 800, 800, 2000});
   plan.load = draw.pick("load", 0.0, {0.1, 0.3, 1.0, 3.0});
   plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
+  if (config.find_singleton("chief")) plan.actors = draw_actor_plan(draw);
   if (draw.on("faults", 0.8)) draw_faults(plan, draw);
   if (draw.on("damaged_files", 0.3)) draw_damaged_files(plan, draw);
   if (draw.on("absence", 0.25)) draw_absence(plan, config, draw);
@@ -202,6 +231,7 @@ std::string to_string(const scenario& plan) {
                       plan.has_tight_limits ? ", tight limits" : "",
                       plan.forgets_keys ? ", few idempotency keys" : "",
                       plan.starts_early ? ", early start" : "");
+  if (plan.file.shared.contains("singleton.chief")) text += describe_actors(plan.actors);
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
   if (plan.has_restless_clocks) text += "the clocks advance with each reading\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";

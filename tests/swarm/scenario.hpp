@@ -7,6 +7,8 @@
 #include "runtime/simulation/faults/fault_plan.hpp"
 #include "tests/swarm/cluster_file.hpp"
 
+#include "tests/swarm/work.capnp.h"
+
 namespace understudy::swarm {
 
 /// A fault of this length lasts until the run heals everything.
@@ -30,6 +32,17 @@ struct long_absence {
   duration length{};
   /// How long the links of each node that was down or paused stay cut after its return.
   duration link_delay{};
+};
+
+/// The work and the faults of the plain actors (actor_trial.hpp). They are apart from the other
+/// work and faults, because they excuse nothing: only the callers of a failed actor may notice.
+struct actor_plan {
+  int calls = 0;
+  std::vector<Chore::Act> acts;
+  bool has_long_timeouts = false;
+  int crashes = 0;        ///< The number of faults of the kind `crash_actor`.
+  int broken_starts = 0;  ///< The number of periods in which start() throws.
+  names drills;
 };
 
 struct scenario {
@@ -65,6 +78,8 @@ struct scenario {
   /// The time that the handlers take, as a multiple of the time that all nodes have.
   double load = 0;
   int burst = 1;  ///< The number of requests that arrive at once.
+
+  actor_plan actors;
 
   std::vector<fault> faults;
   std::optional<long_absence> absence;

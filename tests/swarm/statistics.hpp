@@ -24,6 +24,7 @@ enum class check {
   watches,
   spans,
   leases,
+  actors,
   memory,
   restore,
   end,  ///< Progress, truth and leftovers, which need only that the run gets that far.
@@ -31,7 +32,7 @@ enum class check {
 inline constexpr auto check_names = std::to_array<std::string_view>(
     {"invariants of all groups", "messages", "no crashed actor on any node", "outcomes",
      "a majority serves", "counters", "linearizability", "keys", "renewed keys", "cancelled timers",
-     "background work", "watches", "spans", "leases", "memory", "restore",
+     "background work", "watches", "spans", "leases", "plain actors", "memory", "restore",
      "progress, truth and leftovers"});
 static_assert(check_names.size() == static_cast<std::size_t>(check::end) + 1);
 

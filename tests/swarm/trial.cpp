@@ -1,6 +1,7 @@
 #include "tests/swarm/trial.hpp"
 
 #include "runtime/node/memory_account.hpp"
+#include "tests/swarm/actor_trial.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/majority.hpp"
@@ -85,7 +86,11 @@ void require_progress(deployment& cluster, cluster_operator& admin, const std::s
 class trial {
  public:
   explicit trial(const scenario& plan)
-      : plan_(plan), cluster_(plan), clients_(cluster_, plan, record_), admin_(cluster_) {
+      : plan_(plan),
+        cluster_(plan),
+        clients_(cluster_, plan, record_),
+        admin_(cluster_),
+        actors_(cluster_, plan) {
     if (plan.backups_freeze) admin_.freeze_for_backups(record_);
   }
 
@@ -102,6 +107,7 @@ class trial {
     for (const auto& name : world().nodes()) cluster_.addresses.set_link_up(name, true);
     heal();
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
+    if (actors_.finish(timeout_of(cluster_))) require_progress(cluster_, admin_, "progress");
     check_truth();
     check_safety();
     require("memory", find_overdraft(cluster_, timeout_of(cluster_)));
@@ -191,6 +197,8 @@ class trial {
       ballast.set(ballast.limit() - 1);
     }
     clients_.start_load();
+    actors_.start_storm(plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
+                        !plan_.has_habit("slow_handlers") && !plan_.starts_early);
     for (const auto& each : plan_.faults) {
       world().after(each.at, [this, each] { arm(each); });
       if (each.lasts != lasting) end = std::max(end, each.at + each.lasts + trigger_timeout());
@@ -461,6 +469,7 @@ class trial {
                              world().coverage().count(coverage_point::majority_lost_power) > 0;
     for (const auto& entry : world().timeline().entries())
       if (entry.message.starts_with("actor_failed") && !damage.failing_disks.contains(entry.node) &&
+          !entry.message.ends_with(planned_exception) &&
           !(may_diverge && entry.message.find("the leader lacks entries") != std::string::npos))
         require("safety", entry.message + "\n  on " + entry.node);
     if (damage.failing_disks.empty()) cluster_.stats.mark(check::crashes);
@@ -531,6 +540,7 @@ class trial {
   deployment cluster_;
   workload clients_;
   cluster_operator admin_;
+  actor_trial actors_;
   std::optional<deployment> restored_;
   std::map<std::string, duration> restores_at_;  ///< By node: when a copy replaces its disk.
 };

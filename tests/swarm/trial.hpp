@@ -6,7 +6,7 @@
 /// 3. Only the lasting faults remain, and the verdict and /readyz must describe them (*truth*).
 ///    In some runs, the logs are then compacted, and hours pass.
 /// 4. Only a majority is healed, and must serve. Then all faults end. Every partition must answer,
-/// and all work must drain (*progress*).
+///    and all work must drain (*progress*). The plain actors then go through drills (*actors*).
 /// 5. The final state must match what the clients were told (*safety*).
 /// 6. The nodes must have released everything (*leftovers*).
 /// 7. A backup from the storm must restore into a new cluster.

@@ -59,3 +59,24 @@ struct Disarm { job @0 :Job; }
 
 struct Once { job @0 :Job; }
 struct Repeatable { job @0 :Job; }
+
+struct Chore {
+  # Tells a plain actor how to behave (plain_actors.hpp).
+  id @0 :UInt64;
+  act @1 :Act;
+  millis @2 :UInt32;  # The delay of a timer, or the length of a job.
+
+  enum Act {
+    reply @0;
+    reject @1;
+    dropResponder @2;
+    replyFromTimer @3;
+    replyFromJob @4;
+    replyFromCall @5;
+    throwInHandler @6;
+    throwInTimer @7;
+    throwInJob @8;
+    throwInCall @9;
+  }
+}
+struct Idle { millis @0 :UInt32; }

@@ -1,0 +1,396 @@
+#include "tests/swarm/actor_trial.hpp"
+
+#include "actors/leader_follower/election/leader_balancer.hpp"
+#include "runtime/simulation/incarnation.hpp"
+#include "runtime/supervision/supervision_rules.hpp"
+
+#include <fmt/ranges.h>
+
+namespace understudy::swarm {
+namespace {
+
+constexpr restart_policy actor_restarts{};
+
+void require_of_actors(const std::string& violation) {
+  if (!violation.empty()) throw std::runtime_error{"actors: " + violation};
+}
+
+std::string describe_life(const actor_life& life) {
+  return fmt::format("{} on {} from {:.6f} to {:.6f}", life.actor, life.node,
+                     life.started_at / 1.0s, life.ended_at.value_or(-1s) / 1.0s);
+}
+
+}  // namespace
+
+actor_trial::actor_trial(deployment& cluster, const scenario& plan)
+    : cluster_(cluster),
+      plan_(plan.actors),
+      storm_length_(plan.length),
+      ledger_(cluster.actors),
+      random_(choices{plan.seed}.stream("chores")) {
+  if (!cluster_.config().find_singleton("chief")) return;
+  ledger_.on_start = std::bind_front(&actor_trial::check_start, this);
+  world().add_check("actors", [this]() -> std::optional<std::string> {
+    track_disturbances();
+    if (ledger_.violation.empty()) return std::nullopt;
+    return ledger_.violation;
+  });
+}
+
+actor_trial::~actor_trial() {
+  ledger_.on_start = nullptr;
+}
+
+const actor_life* actor_trial::running(const std::string& actor, const std::string& host) const {
+  for (const auto& each : ledger_.lives)
+    if (!each.ended_at && each.actor == actor && (host.empty() || each.node == host)) return &each;
+  return nullptr;
+}
+
+/// A fault of the disk may crash an actor of the framework, and the root then restarts the others.
+bool actor_trial::has_framework_restarts(const std::string& node) const {
+  return cluster_.damage.failing_disks.contains(node);
+}
+
+duration actor_trial::slack() const {
+  return cluster_.config().timing.heartbeat_timeout;
+}
+
+// -- Work and faults
+
+void actor_trial::start_storm(bool is_calm) {
+  if (!cluster_.config().find_singleton("chief")) return;
+  // The singleton of a new cluster may still be on its way to the preferred node.
+  is_calm_ = is_calm && running("chief") != nullptr && find_misplaced_chief().empty();
+  schedule_work(storm_length_, plan_.calls);
+}
+
+void actor_trial::schedule_work(duration length, int calls) {
+  const auto schedule = [&](int count, const std::function<void()>& f) {
+    for (int i = 0; i < count; ++i) world().after(random_.between(0s, length), f);
+  };
+  const auto any_actor = [this] { return random_.bernoulli(0.5) ? "worker" : "chief"; };
+  schedule(plan_.acts.empty() ? 0 : calls, [this] { send_random_chore(); });
+  schedule(plan_.crashes, [this, any_actor] {
+    world().play({{{.at = {},
+                    .lasts = {},
+                    .kind = fault_kind::crash_actor,
+                    .nodes = {},
+                    .actor = any_actor()}}});
+  });
+  schedule(plan_.broken_starts, [this, any_actor, length] {
+    auto hosts = cluster_.members();
+    if (random_.bernoulli(0.7)) hosts = {one_of(random_, hosts)};
+    const std::string actor = any_actor();
+    break_start(actor, hosts, random_.between(0s, length / 2));
+  });
+}
+
+void actor_trial::send_random_chore() {
+  const auto callers = cluster_.reachable();
+  if (callers.empty()) return;
+  const duration usual = cluster_.config().timing.request_timeout;
+  const auto from = one_of(random_, callers);
+  const auto host = random_.bernoulli(0.5) ? one_of(random_, cluster_.members()) : "";
+  const auto act = one_of(random_, plan_.acts);
+  // Long jobs would fill the actor's queue for minutes.
+  const bool is_long = plan_.has_long_timeouts && random_.bernoulli(0.1);
+  const auto length = is_long ? random_.between(usual, 2 * usual) : random_.between(0s, slack());
+  const auto timeout =
+      is_long ? 3 * usual : one_of<duration>(random_, {{}, {}, slack(), usual / 2});
+  send(from, host, act, length, timeout);
+}
+
+std::uint64_t actor_trial::send(const std::string& from, const std::string& host, Chore::Act act,
+                                duration length, duration timeout) {
+  const auto id = sent_->size();
+  const auto fill = [&](Chore::Builder out) {
+    out.setId(id);
+    out.setAct(act);
+    out.setMillis(static_cast<std::uint32_t>(length / 1ms));
+  };
+  const submit_options options{.timeout = std::chrono::milliseconds{timeout / 1ms}};
+  const auto start = world().now();
+  const auto deadline =
+      start + (timeout > 0s ? timeout : world().node(from).context()->timing.request_timeout);
+  auto& client = cluster_.client(from);
+  const auto result = host.empty() ? client.call<Chore>(ref<chief>{}, fill, options)
+                                   : client.call<Chore>(ref<worker>{host}, fill, options);
+  sent_->push_back({host.empty() ? "chief" : "worker", act, start, deadline, is_calm_, result});
+  result.then([weak = std::weak_ptr{sent_}, id, &sim = world()](const auto&) {
+    if (const auto sent = weak.lock()) (*sent)[id].ended_at = sim.now();
+  });
+  return id;
+}
+
+void actor_trial::break_start(const std::string& actor, const names& hosts, duration length) {
+  cluster_.note(
+      fmt::format("{} cannot start on {} for {} ms", actor, fmt::join(hosts, ""), length / 1ms));
+  for (const auto& each : hosts) ledger_.broken_until[{actor, each}] = world().now() + length;
+  for (const auto& each : hosts) crash_actor(world().node(each), actor);
+}
+
+// -- Checks under all faults
+
+void actor_trial::track_disturbances() {
+  for (const auto& name : world().nodes()) {
+    const auto& host = world().node(name);
+    auto& last = disturbances_[name];
+    if (std::exchange(last.is_paused, host.paused()))
+      last.until = last.paused_until = world().now();
+    if (host.running()) last.until = std::max(last.until, host.current_incarnation()->busy_until);
+  }
+}
+
+void actor_trial::check_start(std::size_t index) {
+  const auto& next = ledger_.lives[index];
+  std::string violation;
+  for (auto i = index; i-- > 0;) {
+    const auto& last = ledger_.lives[i];
+    if (last.actor != next.actor || (next.actor != "chief" && last.node != next.node)) continue;
+    violation = last.node == next.node ? "" : find_needless_move(i, next);
+    if (violation.empty()) violation = find_late_replacement(last, next);
+    if (violation.empty() && next.actor == "clerk" && last.process == next.process &&
+        !has_framework_restarts(next.node))
+      violation = "a bystander has restarted";
+    if (!violation.empty()) violation += "\n  " + describe_life(last) + ", then on " + next.node;
+    break;
+  }
+  if (ledger_.violation.empty()) ledger_.violation = violation;
+}
+
+std::string actor_trial::find_late_replacement(const actor_life& last, const actor_life& next) {
+  const auto& disturbed = disturbances_[next.node];
+  if (!last.ended_at || last.has_outside_cause || disturbed.is_paused ||
+      has_framework_restarts(next.node) ||
+      (next.actor == "chief" ? !is_calm_ : last.process != next.process))
+    return {};
+  // The slowest clock of a fault loses 5 %.
+  const auto limit =
+      actor_restarts.backoff_max * 106 / 100 + (next.actor == "chief" ? slack() : 0s);
+  return next.started_at - std::max(*last.ended_at, disturbed.until) > limit
+             ? "an actor is replaced after more than the longest backoff"
+             : "";
+}
+
+/// Counts the objects of the chief on `node` that have failed after `since`, among the lives up to
+/// the index `before`.
+int actor_trial::count_recent_failures(const std::string& node, std::size_t before,
+                                       duration since) const {
+  int count = 0;
+  for (std::size_t i = 0; i <= before; ++i)
+    if (const auto& each = ledger_.lives[i]; each.actor == "chief" && each.node == node)
+      count += each.ended_at > since && !each.is_stopped && !each.has_outside_cause &&
+               each.process == world().node(node).start_count();
+  return count;
+}
+
+std::string actor_trial::find_needless_move(std::size_t last_index, const actor_life& next) {
+  const auto& last = ledger_.lives[last_index];
+  const auto& settings = *cluster_.config().find_singleton("chief");
+  if (!last.ended_at) return is_calm_ ? "two instances of a singleton run" : "";
+  // If the handover is lost, any node may take over after a timeout.
+  const bool is_handover = last.is_stopped && next.reason == start_reason::takeover &&
+                           next.started_at - *last.ended_at < settings.heartbeat;
+  if (last.has_outside_cause || has_framework_restarts(last.node) || !(is_calm_ || is_handover))
+    return {};
+  // A node that keeps failing gives way once another node can take over, which may be much later.
+  if (count_recent_failures(last.node, last_index, {}) >= 3 &&
+      *last.ended_at - last.started_at < actor_restarts.window + slack())
+    return {};
+  if (!last.is_stopped) return "a singleton leaves its node after fewer than three failures";
+  if (next.priority <= last.priority) return "a running singleton moves to no higher priority";
+  // `settings apply` may halve the election timeout.
+  const auto stable_since =
+      next.started_at - 10 * cluster_.config().timing.election_timeout_min / 4;
+  const auto* bystander = running("clerk", next.node);
+  if (disturbances_[next.node].paused_until > stable_since ||
+      (bystander != nullptr && bystander->started_at > stable_since))
+    return "a running singleton moves to a node that has not been stable";
+  return is_calm_ && count_recent_failures(next.node, last_index,
+                                           next.started_at - actor_restarts.window) >= 3
+             ? "a running singleton moves to a node where it has just kept failing"
+             : "";
+}
+
+void actor_trial::check_chores() {
+  const auto is_open = [](const sent_chore& each) { return !each.ended_at; };
+  const auto limit = 3 * cluster_.config().timing.request_timeout * 4 + slack();
+  if (!world().run_until([&] { return std::ranges::none_of(*sent_, is_open); }, limit))
+    require_of_actors("a call has no outcome");
+  for (std::uint64_t id = 0; const auto& sent : *sent_) {
+    auto violation = find_wrong_outcome(id, sent);
+    if (violation.empty() && sent.is_calm) violation = find_untimely_outcome(id, sent);
+    if (!violation.empty())
+      require_of_actors(
+          fmt::format("{}\n  chore {} to {}, act {}, from {:.6f} to {:.6f}, deadline {:.6f}: {}",
+                      violation, id, sent.actor, static_cast<int>(sent.act), sent.sent_at / 1.0s,
+                      *sent.ended_at / 1.0s, sent.deadline / 1.0s, sent.result.error_message()));
+    ++id;
+  }
+}
+
+std::string actor_trial::find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const {
+  const auto& trace = ledger_.chores[id];
+  if (trace.executors.size() > 1) return "a call is executed twice";
+  if (sent.result.outcome() == outcome_kind::rejected && !trace.executors.empty() &&
+      sent.result.error_code() != "asked_for")
+    return "a rejected call is executed";
+  if (!sent.result.done()) return {};
+  if (!trace.answered_at || sent.act == Chore::Act::DROP_RESPONDER)
+    return "a call is done without a reply";
+  return sent.result.reply().getValue() == static_cast<std::int64_t>(trace.executors.front())
+             ? ""
+             : "a call has the reply of another instance";
+}
+
+std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chore& sent) const {
+  const auto& trace = ledger_.chores[id];
+  const auto ended_at = *sent.ended_at;
+  if (ended_at > sent.deadline + slack()) return "a call outlasts its timeout";
+  const bool is_early = ended_at < sent.deadline - slack();
+  if (trace.executors.empty()) {
+    // A call that was in the mailbox of an ending instance may have been received.
+    const bool may_be_received = std::ranges::any_of(ledger_.lives, [&](const actor_life& each) {
+      return each.actor == sent.actor && each.ended_at >= sent.sent_at - slack() &&
+             each.ended_at <= ended_at;
+    });
+    const bool is_explained =
+        sent.result.outcome() == outcome_kind::unknown
+            ? may_be_received
+            : sent.result.state()->result().reason == message::Reason::OVERLOADED;
+    return is_early && !is_explained ? "a call does not wait for the next instance" : "";
+  }
+  const auto gone_at = ledger_.lives[trace.executors.front()].ended_at.value_or(duration::max());
+  const auto known_at = trace.answered_at.value_or(gone_at);
+  if (ended_at - slack() > known_at) return "a call waits although its outcome is known";
+  if (is_early && ended_at < known_at) return "a timeout is cut";
+  const bool has_answer = trace.answered_at && sent.act != Chore::Act::DROP_RESPONDER;
+  return has_answer && is_early && sent.result.outcome() == outcome_kind::unknown
+             ? "a reply is lost"
+             : "";
+}
+
+// -- Drills
+
+bool actor_trial::finish(duration limit) {
+  if (!cluster_.config().find_singleton("chief")) return false;
+  check_chores();
+  settle(limit);
+  is_calm_ = true;
+  cluster_.stats.mark(check::actors);
+  for (const auto& drill : plan_.drills) {
+    cluster_.note("drill: " + drill);
+    const std::string actor = drill.starts_with("chief") ? "chief" : "worker";
+    if (drill == "calls") {
+      schedule_work(storm_length_ / 2, plan_.calls / 2);
+      world().run_for(storm_length_ * 3 / 4);
+    } else if (drill.ends_with("lost")) {
+      drill_lost_node(actor, limit);
+    } else {
+      drill_crash_loop(actor, drill.ends_with("everywhere"));
+    }
+    check_chores();
+    settle(limit);
+    is_calm_ = true;
+  }
+  is_calm_ = false;
+  return !plan_.drills.empty();
+}
+
+void actor_trial::settle(duration limit) {
+  const auto problem = cluster_.await([this] { return find_unsettled_actor(); }, limit);
+  if (!problem.empty()) require_of_actors(problem + "\n" + cluster_.console().status());
+}
+
+std::string actor_trial::find_unsettled_actor() {
+  const auto members = cluster_.members();
+  for (const auto& host : members) {
+    const auto* watcher = running("clerk", host);
+    if (watcher == nullptr || running("worker", host) == nullptr)
+      return "an actor does not run on " + host;
+    names seen;
+    for (const auto& [name, change] : watcher->nodes) {
+      if (change == node_change::removed) continue;
+      seen.push_back(change == node_change::reachable ? name : name + "?");
+    }
+    if (seen != members)
+      return fmt::format("watch_nodes misses a change\n  {} sees {}", host, fmt::join(seen, " "));
+  }
+  if (running("chief") == nullptr) return "the singleton does not run";
+  if (auto problem = find_misplaced_chief(); !problem.empty()) return problem;
+  // The next drill needs actors whose failures are forgotten.
+  for (const auto& each : ledger_.lives)
+    if (each.ended_at && !each.is_stopped && !each.has_outside_cause &&
+        world().now() - *each.ended_at < actor_restarts.backoff_max + actor_restarts.window)
+      return "an actor keeps failing without a cause\n  " + describe_life(each);
+  return cluster_.console().status().find(" keeps failing: ") == std::string::npos
+             ? ""
+             : "the status names an actor that has recovered";
+}
+
+std::string actor_trial::find_misplaced_chief() {
+  const auto view = cluster_.view();
+  const auto priority = [&](node_id node) {
+    return raft::rules::priority_of(node, view->priorities);
+  };
+  const auto& host = running("chief")->node;
+  // An operator's pause keeps a node from becoming a granter, and no witness is made one for its
+  // priority.
+  for (const auto& each : view->nodes)
+    if (priority(each.id) > priority(node_id_of(host)) &&
+        each.membership == node_membership::active &&
+        (view->find_assignment("chief", 0)->has_replica(each.id) ||
+         (!view->are_moves_paused && !each.is_witness)))
+      return "a singleton stays on a lower priority\n  on " + host + ", not on " + each.name;
+  return {};
+}
+
+void actor_trial::drill_crash_loop(const std::string& actor, bool is_everywhere) {
+  const auto host = actor == "chief" ? running(actor)->node : one_of(random_, cluster_.members());
+  const auto cured_at = world().now() + random_.between(3s, 20s) + 4 * slack();
+  break_start(actor, is_everywhere ? cluster_.members() : names{host}, cured_at - world().now());
+  world().run_for(1s + slack());
+  // A singleton that runs on another node no longer fails.
+  for (const auto end = is_everywhere || actor != "chief" ? cured_at : world().now() + 1s;
+       world().now() < end; world().run_for(std::min<duration>(1s, end - world().now()))) {
+    const auto status = cluster_.console().status();
+    const auto named = status.find("degraded: " + actor + " on ");
+    if (named == status.npos ||
+        status.find(std::string{" keeps failing: "} + planned_exception, named) == status.npos)
+      require_of_actors("the status does not name an actor that keeps failing\n" + status);
+  }
+  world().run_for(std::max(cured_at - world().now(), duration{}));
+  const auto is_back = [&] { return running(actor, actor == "chief" ? "" : host) != nullptr; };
+  if (!world().run_until(is_back, actor_restarts.backoff_max + slack()))
+    require_of_actors("an actor is not back within the longest backoff after the cure");
+}
+
+/// Kills a node whose actor owes a reply.
+void actor_trial::drill_lost_node(const std::string& actor, duration limit) {
+  auto others = cluster_.members();
+  const auto host = actor == "chief" ? running(actor)->node : one_of(random_, others);
+  std::erase(others, host);
+  if (others.empty()) return;
+  is_calm_ = false;
+  const auto caller = one_of(random_, others);
+  const auto id =
+      send(caller, actor == "chief" ? "" : host, Chore::Act::REPLY_FROM_TIMER, 200s, 250s);
+  world().run_for(slack());
+  const auto* watcher = running("clerk", caller);
+  const auto restarts = watcher->restarts.at(host);
+  world().node(host).kill();
+  const auto is_noticed = [&] {
+    return (*sent_)[id].ended_at && watcher->nodes.at(host) == node_change::unreachable;
+  };
+  // `settings apply` may raise the heartbeat timeout from half the profile's to twice that.
+  const auto& settings = *cluster_.config().find_singleton("chief");
+  if (!world().run_until(is_noticed, 8 * slack() + settings.lease_duration))
+    require_of_actors((*sent_)[id].ended_at ? "watch_nodes misses the loss of a node"
+                                            : "a call waits for an instance whose node is gone");
+  world().node(host).start();
+  if (!world().run_until([&] { return watcher->restarts.at(host) > restarts; }, limit))
+    require_of_actors("watch_nodes misses the restart of a node");
+}
+
+}  // namespace understudy::swarm

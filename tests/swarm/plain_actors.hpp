@@ -1,0 +1,122 @@
+#pragma once
+/// The swarm's plain actors, and the ledger in which they record what they really do.
+///
+/// `worker` runs on each node, and `chief` on one. Both have the same code, and do what each Chore
+/// asks for. `clerk` runs on each node, follows the cluster, and never fails, so it must notice
+/// nothing of the failures of the other two.
+
+#include <understudy/app.hpp>
+
+#include "runtime/simulation/simulation.hpp"
+
+#include <deque>
+#include <map>
+
+#include "tests/swarm/work.capnp.h"
+
+namespace understudy::swarm {
+
+/// The text of every exception of these actors.
+inline constexpr const char* planned_exception = "failing on purpose";
+
+/// One object of a plain actor.
+struct actor_life {
+  std::string actor;
+  std::string node;
+  std::uint64_t process = 0;  ///< The start count of the node.
+  duration started_at{};
+  unsigned priority = 0;  ///< The node's priority at the start, and again at stop().
+  start_reason reason = start_reason::first;
+  std::optional<duration> ended_at = {};
+  bool is_stopped = false;  ///< True once stop() has run.
+  /// True if the object has ended or was stopped with its process, or after a fault that the
+  /// cluster answers by moving singletons.
+  bool has_outside_cause = false;
+  /// Only for a clerk: the last change of each node.
+  std::map<std::string, node_change> nodes = {};
+  std::map<std::string, int> restarts = {};  ///< Only for a clerk: the restarts of each node.
+};
+
+/// What became of one Chore.
+struct chore_trace {
+  std::vector<std::size_t> executors;  ///< Indexes into actor_ledger::lives.
+  /// When the executor has replied, rejected the chore, or dropped its responder.
+  std::optional<duration> answered_at;
+};
+
+struct actor_ledger {
+  /// Null if the actors record nothing.
+  simulation* world = nullptr;
+  std::deque<actor_life> lives;
+  std::map<std::uint64_t, chore_trace> chores;
+  /// By actor and node: the time until which start() throws.
+  std::map<std::pair<std::string, std::string>, duration> broken_until;
+  /// Runs after each start(), with the index of the new life.
+  std::function<void(std::size_t)> on_start;
+  std::string violation;  ///< The first promise that an actor has seen broken.
+};
+
+/// Records the life of an actor in the ledger.
+class recorded_actor : public actor {
+ public:
+  recorded_actor(std::string name, actor_ledger* ledger);
+  ~recorded_actor() override;
+  void start() override;
+  void stop() override;
+
+ protected:
+  /// Wraps a callback, so that it reports a violation if it runs after this object has ended.
+  template <class F>
+  auto while_alive(const char* what, F f) {
+    return [ledger = ledger_, index = index_, what, f = std::move(f)](auto&&... args) {
+      if (!index || !ledger->lives[*index].ended_at) return f(args...);
+      ledger->violation =
+          std::string{what} + " of an ended " + ledger->lives[*index].actor + " runs";
+    };
+  }
+  /// Returns this object's entry of the ledger, or null if the ledger records nothing.
+  actor_life* life() const { return index_ && ledger_->world ? &ledger_->lives[*index_] : nullptr; }
+
+  std::string name_;
+  actor_ledger* ledger_;
+  std::optional<std::size_t> index_;
+};
+
+class chore_actor : public recorded_actor {
+ public:
+  using requests = list<Chore>;
+  using recorded_actor::recorded_actor;
+  void start() override;
+  /// Replies with the index of this object's life.
+  void on(Chore::Reader chore, responder<Total> caller);
+
+ private:
+  void record_answer(std::uint64_t id);
+  void start_job(duration length, bool throws, const std::function<void()>& on_done);
+};
+
+struct worker : chore_actor {
+  using chore_actor::chore_actor;
+};
+struct chief : chore_actor {
+  using chore_actor::chore_actor;
+};
+
+class clerk : public recorded_actor {
+ public:
+  using messages = list<Idle>;
+  using recorded_actor::recorded_actor;
+  void start() override;
+  void on(Idle::Reader idle, responder<Total> caller);
+
+ private:
+  void record_change(const std::string& name, node_change change);
+};
+
+/// Returns true if the timeline's `message` reports the restart of an actor other than these.
+bool is_framework_restart(std::string_view message);
+
+/// Adds the three actors to `application` if `config` has the singleton `chief`.
+void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger);
+
+}  // namespace understudy::swarm

@@ -5,7 +5,7 @@ target_link_libraries(us_capnp INTERFACE CapnProto::capnp)
 target_compile_features(us_capnp INTERFACE cxx_std_20)
 
 understudy_schemas(TARGET us_schemas FILES frame.capnp link.capnp request.capnp leader_follower.capnp
-                   active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp singleton.capnp
+                   active_passive.capnp status.capnp loss.capnp health.capnp routing.capnp
                    http.capnp multi_writer.capnp replica_routing.capnp manifest.capnp snapshot.capnp
                    empty.capnp entity.capnp inspection.capnp cluster.capnp schema_catalog.capnp)
 understudy_library(messages SOURCES flat_copy.cpp frame.cpp memory.cpp wire.cpp LINK us_schemas LINK_PRIVATE understudy::xxhash)

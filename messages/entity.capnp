@@ -3,6 +3,7 @@
 # and change these records, and the frames between plain actors. See docs/internals/entities.md.
 
 using Cxx = import "/capnp/c++.capnp";
+using Reason = import "request.capnp".Reason;
 $Cxx.namespace("understudy::message");
 
 # -- Hidden records
@@ -295,24 +296,43 @@ struct OutboxReply {
 # -- Frames between nodes
 
 struct ActorRequest {
-  # The receiver drops duplicates by `start` and `id`, and replies with ActorReply.
+  # One attempt to execute a call, which the caller's actor proxy repeats until it gets the
+  # ActorReply. See actors/client/calls/execution_table.hpp.
   start @0 :UInt64;          # Identifies one start of the sending actor proxy.
-  id @1 :UInt64;             # Increases with each request of that start.
+  id @1 :UInt64;             # Increases with each attempt of that start.
+  slot @5 :UInt32;           # Held by one pending call at a time.
+  receiverStart @6 :UInt64;  # The ActorLocation.start of the receiving proxy.
+  timeoutMillis @7 :UInt32;  # How long the caller still waits.
   actor @2 :Text;
   type @3 :UInt64;
   body @4 :AnyPointer;
 }
 
 struct ActorReply {
+  start @8 :UInt64;          # These three fields repeat those of the request.
+  id @9 :UInt64;
+  slot @10 :UInt32;
   union {
     reply @0 :Data;
-    rejection @1 :Text;      # The actor's handler rejected the request.
-    undelivered @2 :Text;    # The request did not reach a handler.
-    internalError @3 :Text;  # The handler threw another exception, and may have had an effect.
-    forbidden @4 :Text;      # Like `rejection`, but the handler threw `forbidden`.
+    rejection @1 :Text;      # The request was not executed.
+    undelivered @2 :Text;    # No handler has seen the attempt, or ever will. The text is empty.
+    unknown @6 :Text;        # The request may have been executed.
+    internalError @3 :Text;  # Retired.
+    forbidden @4 :Text;      # Retired.
   }
-  errorCode @5 :Text;        # With `rejection` and `forbidden`: see rejected::code().
+  reason @7 :Reason;         # With `rejection` and `unknown`.
+  errorCode @5 :Text;        # With `rejection`: see rejected::code().
 }
+
+struct ActorLocation {
+  # Announces the sender's instance of a plain actor to all nodes, when the instance starts and
+  # stops. A singleton repeats the announcement with each heartbeat, and its epoch is in the envelope.
+  actor @0 :Text;
+  start @1 :UInt64;          # Identifies one start of the sending actor proxy.
+  live @2 :Bool;             # False if the instance takes no more requests.
+}
+
+struct ActorQuery {}         # Asks for an ActorLocation of each actor that runs on each node.
 
 struct RunningEffects {
   # Tells the relays on the other replicas not to start these effects for a while.

@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "actors/client/calls/actor_proxy.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -14,7 +16,9 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
                        call_transport* transport)
     : node_actor(config, std::move(context)),
       receiver_(std::move(receiver)),
-      object_(std::move(object)) {
+      object_(std::move(object)),
+      epoch_(start.epoch) {
+  run_in_slices();
   object_->self_ = this;
   object_->scope_ = &scope_;
   object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
@@ -27,59 +31,102 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   set_exit_handler([this](caf::exit_msg& exit) {
     if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
     if (std::exchange(is_object_stopped_, true)) return;
+    announce(false);
     object_->stop();
-    on_object_stopped();
+    quit_if_drained();
   });
 }
 
 void actor_host::on_exit() {
   node_actor::on_exit();
+  announce(false);
+  // A responder may outlive the object, in a timer or a job.
+  for (const auto& [number, each] : std::exchange(open_requests_, {}))
+    if (const auto open = each.lock(); open && !mutant(bug::actor_call_outlives_its_instance))
+      open->finish(call_outcome{outcome_kind::unknown, message::Reason::UNREACHABLE,
+                                receiver_.name + " on " + node().name + " ended before replying"});
   scope_.close();
   object_.reset();
   transport_.reset();
 }
 
-void actor_host::start_object() {
-  const handler_scope scope{*node().ports.busy_heartbeat, label_};
-  object_->start();
+caf::behavior actor_host::make_behavior() {
+  inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
+  if (may_run()) {
+    register_as(plain_actor_key(receiver_.name));
+    const handler_scope scope{*node().ports.busy_heartbeat, label_};
+    object_->start();
+    announce(true);
+  }
+  // A request that is dropped unread goes back to its caller's node, for the next instance.
+  const local_handlers handlers{[this](const actor_delivery& delivery) {
+    if (!is_object_stopped_) handle_request(delivery.request);
+  }};
+  set_direct_handlers(handlers);
+  return serve({}, handlers);
 }
 
-void actor_host::run_handler(std::uint64_t type, capnp::AnyPointer::Reader body,
-                             const std::function<void(call_outcome)>& respond) {
-  const auto* handler = receiver_.find(type);
+void actor_host::announce(bool is_live) {
+  post(node().registry->find(actor_proxy_key()), instance_changed{receiver_.name, epoch_, is_live});
+}
+
+void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
+  const auto* handler = receiver_.find(request->type());
   if (handler == nullptr)
-    return respond({outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
-                    receiver_.name + " on " + node().name + " has no handler for the request"});
-  const auto complete = [respond](bool is_done, std::string content, std::string code) {
-    if (is_done) return respond({.kind = outcome_kind::done, .reply = std::move(content)});
-    respond(call_outcome::rejected(message::Reason::FAILED, cut_rejection_text(content),
-                                   std::move(code)));
-  };
+    return request->finish(
+        call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
+                     receiver_.name + " on " + node().name + " has no handler for the request"});
+  const auto body = request->start(handler->has_responder ? track_open(request) : nullptr);
   small_message_builder reply;
-  invocation run{
-      .key = {}, .body = body, .reply = reply, .actor = object_.get(), .complete = complete};
+  invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
+  if (handler->has_responder)
+    run.complete = [request](bool is_done, std::string content, std::string code) {
+      request->finish(is_done
+                          ? call_outcome{.kind = outcome_kind::done, .reply = std::move(content)}
+                          : call_outcome::rejected(message::Reason::FAILED,
+                                                   cut_rejection_text(content), std::move(code)));
+    };
   request_limits limits;
   if (node().memory) limits.bytes_max = node().memory->request_bytes(limits.bytes_max);
   request_budget budget{limits, &reply};
   try {
     require_known_fields(handler->request, body);
     budget.run([&] { handler->run(run); });
-    if (run.complete) complete(true, to_bytes(reply), {});
+    if (!handler->has_responder)
+      request->finish(call_outcome{.kind = outcome_kind::done, .reply = to_bytes(reply)});
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
                                               handler->request, body);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // Unlike an entity, the object keeps what a stopped handler has changed.
-    respond(is_bug || budget.has_stopped()
-                ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
-                : call_outcome::rejected(cause.reason, cause.text, cause.code));
+    request->finish(is_bug || budget.has_stopped()
+                        ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
+                        : call_outcome::rejected(cause.reason, cause.text, cause.code));
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
   }
 }
 
-// The transport sends its calls from a deferred task, which is already in the mailbox.
-void actor_host::quit_after_sending_calls() {
-  defer([this] { quit(caf::exit_reason::user_shutdown); });
+/// Adds `request` to the open requests. Returns the function that removes it, on any thread.
+std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
+  open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
+  return [this, host = address(), number = last_open_request_] {
+    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
+           open_requests_.erase(number);
+           quit_if_drained();
+         }});
+  };
+}
+
+// The transport sends some calls of stop() from a deferred task, which is already in the mailbox.
+void actor_host::quit_if_drained() {
+  if (is_object_stopped_ && (open_requests_.empty() || !drains_requests()))
+    defer([this] { quit(caf::exit_reason::user_shutdown); });
+}
+
+caf::actor spawn_plain_actor(caf::actor_system& system, const node_ptr& node,
+                             const receiver_info& receiver, std::shared_ptr<actor> object,
+                             call_transport* transport, const singleton_context& start) {
+  return system.spawn<actor_host>(node, receiver, std::move(object), start, transport);
 }
 
 }  // namespace understudy::detail

@@ -1,16 +1,18 @@
 #pragma once
-/// The CAF actor that runs the object of one plain actor. This base class does all that is
-/// independent of the placement: it runs the handlers, and turns their exceptions into outcomes. A
-/// subclass for each placement receives the requests and carries the outcomes back.
+/// The CAF actor that runs the object of one plain actor: an *instance*. The host announces the
+/// instance to the actor proxy, runs the handlers of the delivered requests, and turns their
+/// exceptions into outcomes. A singleton's subclass adds the lease.
 ///
-/// On `user_shutdown`, the host runs the object's stop() once. The subclass then ends the actor.
+/// On `user_shutdown`, the host takes no more requests, and runs the object's stop() once. However
+/// the host ends, the requests that are still open end as unknown at that moment.
 
 #include <understudy/plain_actor.hpp>
 
 #include "actors/client/actor_scope.hpp"
 #include "actors/client/actor_transport.hpp"
+#include "actors/client/calls/actor_request.hpp"
 
-#include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -27,22 +29,21 @@ class actor_host : public node_actor {
   void on_exit() override;
 
  protected:
-  void start_object();
-  /// Runs the handler for the request `body` of the type `type`. `respond` receives the outcome,
-  /// possibly later. If `respond` runs more than once, the first outcome counts. Rethrows an
-  /// internal error, which ends the actor.
-  void run_handler(std::uint64_t type, capnp::AnyPointer::Reader body,
-                   const std::function<void(call_outcome)>& respond);
+  caf::behavior make_behavior() override;
+  /// Tells all nodes whether this instance takes requests.
+  void announce(bool is_live);
   /// Returns true once the object's stop() has run.
   bool is_object_stopped() const { return is_object_stopped_; }
-  /// Terminates the actor once the calls that the object has started so far have left.
-  void quit_after_sending_calls();
 
  private:
   /// Returns false if the actor must drop its next message, unless that is a kill.
   virtual bool may_run() const { return true; }
-  /// Runs after the object's stop().
-  virtual void on_object_stopped() {}
+  /// Returns true if a stopped instance runs on until its open requests have ended.
+  virtual bool drains_requests() const { return false; }
+
+  void handle_request(const std::shared_ptr<actor_request>& request);
+  std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
+  void quit_if_drained();
 
   receiver_info receiver_;
   const char* label_ = intern_handler_label("actor " + receiver_.name);
@@ -50,6 +51,10 @@ class actor_host : public node_actor {
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::shared_ptr<understudy::actor> object_;
   bool is_object_stopped_ = false;
+  understudy::epoch epoch_;
+  /// The requests whose handlers have a responder, until they end.
+  std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
+  std::uint64_t last_open_request_ = 0;
 };
 
 }  // namespace understudy::detail

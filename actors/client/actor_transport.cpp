@@ -1,5 +1,6 @@
 #include "actors/client/actor_transport.hpp"
 
+#include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/late_reply.hpp"
 #include "runtime/entity/builtin_requests.hpp"
@@ -59,18 +60,15 @@ entities::located_receiver locate_receiver(const node_context& node,
   const auto& info = *found.info;
   if (found.service != nullptr)
     detail::check_entity_key(to.key);
-  else if (info.is_singleton && !to.key.empty())
-    throw rejected{detail::singleton_address_error(info.name, info.class_id)};
-  else if (!info.is_singleton && to.key.empty())
-    throw rejected{info.name + " runs on each node: name the node, as in ref<" +
-                   detail::class_name(info.class_id) + ">{\"" + node.name + "\"}"};
+  else if (info.is_singleton != to.key.empty())
+    throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
   return found;
 }
 
-/// Throws `rejected` if the name in a service_ref belongs to a singleton.
+/// Throws `rejected` if the name in a service_ref belongs to a plain actor.
 void check_service_name(const node_context& node, const std::string& name) {
-  if (const auto* found = node.entity_host ? node.entity_host->find_singleton(name) : nullptr)
-    throw rejected{detail::singleton_address_error(name, found->class_id)};
+  if (const auto* found = node.entity_host ? node.entity_host->find_actor(name) : nullptr)
+    throw rejected{detail::actor_address_error(name, found->class_id, found->is_singleton)};
 }
 
 /// Removes the end user from `options`, and returns that user. Requests with different options
@@ -116,8 +114,7 @@ std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& req
 /// Makes `call`, for a handler with a responder, wait for the reply until its timeout.
 void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
                       const std::string& resumed) {
-  const auto timeout =
-      call.options.timeout.count() > 0 ? call.options.timeout : host.node().timing.request_timeout;
+  const auto timeout = detail::timeout_or(call.options.timeout, host.node().timing.request_timeout);
   const late_reply late{host.node(), service, call, resumed};
   call.callback = [&host, late, callback = std::move(call.callback),
                    deadline = host.now() + timeout](call_outcome first) {
@@ -157,9 +154,9 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   return state;
 }
 
-void actor_transport::submit(detail::call_request request,
-                             const std::function<void(call_outcome)>& callback) try {
-  route(std::move(request), callback);
+void actor_transport::submit(detail::call_request&& request,
+                             std::function<void(call_outcome)> callback) try {
+  route(request, callback);
 } catch (const rejected& e) {
   // Complete later, so that a callback never runs inside the function that made the call.
   host_.defer([callback, text = std::string{e.what()}] {
@@ -167,8 +164,8 @@ void actor_transport::submit(detail::call_request request,
   });
 }
 
-void actor_transport::route(detail::call_request request,
-                            std::function<void(call_outcome)> callback) {
+void actor_transport::route(detail::call_request& request,
+                            std::function<void(call_outcome)>& callback) {
   const auto type = request.body ? request.type.getProto().getId() : 0;
   if (request.options.on_behalf_of &&
       (request.to.receiver_class == nullptr ||
@@ -184,23 +181,23 @@ void actor_transport::route(detail::call_request request,
     return gateways_->submit(request.to.key, std::move(call));
   }
   const auto to = locate_receiver(host_.node(), request.to);
-  if (to.info->is_singleton)
-    return gateways_->submit(to.info->name,
-                             {type,
-                              request.body,
-                              std::move(callback),
-                              {.timeout = timeout, .traceparent = request.options.traceparent},
-                              type});
   if (to.service == nullptr)
-    return post_when_running(host_, actor_proxy_key(),
-                             call_actor{request.to.key, to.info->name, type, request.body,
-                                        deliver_in(host_, std::move(callback)), timeout});
+    return post_when_running(
+        host_, actor_proxy_key(),
+        call_actor{
+            to.info->name,
+            {.type = type,
+             .body = std::move(request.body),
+             .callback = deliver_in(host_, std::move(callback)),
+             .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
+             .counted_as = type,
+             .node = std::move(request.to.key)}});
+  if (request.resume) detail::check_request_id(*request.resume);
   const auto* handler = to.info->find(type);
   if (handler != nullptr && handler->is_read_only) request.options.read_only = true;
   execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
                        std::move(callback), request.options, entity_call_type(to.info->name, type)};
   scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
-  if (request.resume) detail::check_request_id(*request.resume);
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""));
   gateways_->submit(to.service->name(), std::move(call));

@@ -1,8 +1,7 @@
 #pragma once
 /// Carries the calls and watches of an understudy::caller that lives inside an actor. Calls to
-/// entities, services and singletons go to the node's gateways, calls to other plain actors go to
-/// the node's actor proxy, and watches go to the node's watch hub. Callbacks run in the host's
-/// context.
+/// entities and services go to the node's gateways, calls to plain actors go to the node's actor
+/// proxy, and watches go to the node's watch hub. Callbacks run in the host's context.
 
 #include "runtime/entity/call_transport.hpp"
 
@@ -15,20 +14,6 @@ class gateway_client;
 class node_actor;
 class subscription;
 
-/// Asks the node's actor proxy to send a request to the plain actor `actor` on the node `node`.
-struct call_actor {
-  std::string node;
-  std::string actor;
-  std::uint64_t type = 0;
-  std::shared_ptr<capnp::MessageBuilder> body;
-  std::function<void(call_outcome)> callback;  ///< Runs in the actor proxy's context.
-  std::chrono::milliseconds timeout = {};      ///< See submit_options::timeout.
-};
-
-inline actor_key actor_proxy_key() {
-  return actor_key_of("actor proxy");
-}
-
 class actor_transport final : public detail::call_transport {
  public:
   /// `host` must own this object, and must run tasks. `waiter` implements call_result::wait().
@@ -40,12 +25,13 @@ class actor_transport final : public detail::call_transport {
   void start_watch(std::shared_ptr<detail::watch_state> watch) override;
 
   /// Like start_call(), but passes the outcome to `callback`, in the host's context.
-  void submit(detail::call_request request, const std::function<void(call_outcome)>& callback);
+  void submit(detail::call_request&& request, std::function<void(call_outcome)> callback);
   /// Like start_watch(), but passes the results of `read` to `watcher`.
   void subscribe(detail::call_request read, std::shared_ptr<subscription> watcher);
 
  private:
-  void route(detail::call_request request, std::function<void(call_outcome)> callback);
+  /// Takes `callback`, unless it throws `rejected`.
+  void route(detail::call_request& request, std::function<void(call_outcome)>& callback);
 
   node_actor& host_;
   std::function<void(detail::call_state&)> waiter_;

@@ -24,7 +24,6 @@ namespace {
 constexpr std::size_t gateway_pending_max = 10'000;
 /// A larger request starts a new batch, so that no batch exceeds the size of a frame.
 constexpr std::size_t gateway_shared_words_max = 1024;
-constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
 
 class gateway final : public node_actor {
  public:
@@ -94,24 +93,9 @@ class gateway final : public node_actor {
     if (is_stopping() && handlers_.empty()) defer([this] { quit(); });
   }
 
-  /// Returns true if the node admits no client now, but an HTTP thread has admitted the requests of
-  /// `batch` a moment ago. The service client notices only the withdrawals after a submission.
-  bool has_lost_rights(const execute_batch& batch) const {
-    if (batch.requests.empty() || batch.requests.front().flow.caller == 0) return false;
-    const auto users = node().current_users();
-    return users && users->is_pending() && users->find({})->role == user_role::none;
-  }
-
-  void refuse(const execute_batch& batch, const char* text) const {
-    for (const auto& request : batch.requests) {
-      count_request(node(), options_.service, request.counted_as, request_result::unavailable);
-      request.callback({outcome_kind::rejected, message::Reason::STOPPING, text});
-    }
-  }
-
   void execute(const execute_batch& batch) {
-    if (is_stopping()) return refuse(batch, "the node is shutting down");
-    if (has_lost_rights(batch)) return refuse(batch, rights_withdrawn_text);
+    if (is_stopping()) return refuse_batch(node(), batch, "the node is shutting down");
+    if (has_lost_rights(node(), batch)) return refuse_batch(node(), batch, rights_withdrawn_text);
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;
@@ -238,6 +222,19 @@ void count_request(const node_context& node, std::string_view service,
   const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result,
                               latency};
   node.telemetry->record({&sample, 1});
+}
+
+bool has_lost_rights(const node_context& node, const execute_batch& batch) {
+  if (batch.requests.empty() || batch.requests.front().flow.caller == 0) return false;
+  const auto users = node.current_users();
+  return users && users->is_pending() && users->find({})->role == user_role::none;
+}
+
+void refuse_batch(const node_context& node, const execute_batch& batch, const char* text) {
+  for (const auto& request : batch.requests) {
+    count_request(node, batch.service, request.counted_as, request_result::unavailable);
+    request.callback({outcome_kind::rejected, message::Reason::STOPPING, text});
+  }
 }
 
 actor_key gateway_key(const std::string& service) {

@@ -37,6 +37,8 @@ struct execute_request {
   std::optional<std::uint64_t> counted_as = {};
   request_flow flow = {};
   bool has_late_reply = false;  ///< True if the reply is a message::LateReply.
+  /// For a plain actor on each node: the node whose actor is called. Empty for this node.
+  std::string node = {};
 };
 
 /// Tells a gateway that the client with this request_flow::caller has disconnected.
@@ -60,7 +62,17 @@ void count_request(const node_context& node, std::string_view service,
 /// partition.
 struct execute_batch {
   std::vector<execute_request> requests;
+  std::string service = {};  ///< Needed by the actor proxy, which is the gateway of several names.
 };
+
+/// How long a gateway that shuts down waits for the outcomes of its requests.
+inline constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
+
+/// Returns true if the node admits no client now, but an HTTP thread has admitted the requests of
+/// `batch` a moment ago. The service client notices only the withdrawals after a submission.
+bool has_lost_rights(const node_context& node, const execute_batch& batch);
+/// Rejects and counts all requests of `batch`, with the explanation `text`.
+void refuse_batch(const node_context& node, const execute_batch& batch, const char* text);
 
 actor_key gateway_key(const std::string& service);
 

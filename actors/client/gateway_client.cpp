@@ -53,12 +53,12 @@ void gateway_client::flush(const std::string& name) {
   auto& waiting = queues_.at(name);
   if (const auto receiver = host_.node().registry->find(gateway_key(name))) {
     for (auto& each : waiting.requests) each.callback = deliver_in(host_, std::move(each.callback));
-    return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests)});
+    return post(receiver, execute_batch{std::move(queues_.extract(name).mapped().requests), name});
   }
   const auto end = waiting.requests.end();
   const auto late = std::stable_partition(waiting.requests.begin(), end, [&](const auto& each) {
     return host_.now() - waiting.since <
-           detail::shortened_timeout(host_.node().timing.request_timeout, each.options.timeout);
+           detail::timeout_or(each.options.timeout, host_.node().timing.request_timeout);
   });
   const std::vector<execute_request> expired{late, end};
   waiting.requests.erase(late, end);
@@ -68,9 +68,8 @@ void gateway_client::flush(const std::string& name) {
     host_.after(std::chrono::milliseconds{10}, [this, name] { flush(name); });
   for (const auto& each : expired) {
     count_request(host_.node(), name, each.counted_as, request_result::unavailable);
-    each.callback(
-        {outcome_kind::rejected, message::Reason::UNREACHABLE,
-         "no service or singleton named " + name + " is running on " + host_.node().name});
+    each.callback({outcome_kind::rejected, message::Reason::UNREACHABLE,
+                   "no service named " + name + " is running on " + host_.node().name});
   }
 }
 

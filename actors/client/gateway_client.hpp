@@ -1,5 +1,5 @@
 #pragma once
-/// Lets an actor submit requests to any service or singleton through the gateways of the actor's
+/// Lets an actor submit requests to any service through the gateways of the actor's
 /// node. The host actor needs no frame handlers for this client, and must only run tasks.
 ///
 /// The requests of one step of the host travel to a gateway together, and so share batches. Each
@@ -26,7 +26,7 @@ class gateway_client {
   /// `host` must own this object.
   explicit gateway_client(node_actor& host) : host_(host) {}
 
-  /// Submits `request` to the service or singleton `name`. Consecutive requests with equal options
+  /// Submits `request` to the service `name`. Consecutive requests with equal options
   /// execute in order if they address one partition. Waits up to the request's timeout for a
   /// gateway that is not running.
   void submit(const std::string& name, execute_request request);

@@ -156,7 +156,7 @@ request_sequence service_client::submit(
   batch.read_only_by_level = batch.read_only && !batch_options.read_only;
   batch.session = batch.needs_session ? session_.id() : session_.sessionless_id();
   batch.route = choose_route(batch, words_hint * sizeof(capnp::word));
-  batch.timeout = detail::shortened_timeout(options_.timeout, batch_options.timeout);
+  batch.timeout = detail::timeout_or(batch_options.timeout, options_.timeout);
   const batch_header header{.first_open = batches_.empty() ? first : batches_[0].first(),
                             .timestamp = session_.timestamp_now(),
                             .timeout = batch.timeout,

@@ -17,6 +17,7 @@
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/config/patterns.hpp"
+#include "runtime/entity/entity_host.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -173,13 +174,14 @@ std::vector<route> work_routes() {
 
 admin_api::admin_api(node_ptr node, std::vector<service> services,
                      std::vector<service_config> service_configs, status_extension extension,
-                     settings_check check_settings)
+                     settings_check check_settings, const std::vector<service>& each_node_actors)
     : node_(std::move(node)),
       services_(std::move(services)),
       service_configs_(std::move(service_configs)),
       extension_(std::move(extension)),
       calls_(node_) {
   for (const auto& each : services_) reported_.push_back({each.name(), partitions_of(each.name())});
+  services_.insert(services_.end(), each_node_actors.begin(), each_node_actors.end());
   for (const auto& part :
        {client_routes(), status_routes(), cluster_routes(std::move(check_settings)), work_routes()})
     routes_.insert(routes_.end(), part.begin(), part.end());
@@ -213,7 +215,7 @@ std::vector<route> admin_api::client_routes() const {
       {"POST", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
        {{"acknowledge"}, {"reads"}, {"after"}, {"key"}}, opaque_body{}, with_caller},
       {"POST", "/api/v1/services/{service}/{type}", read, execute,
-       {{"acknowledge"}, {"reads"}, {"after"}}, opaque_body{}, by_key},
+       {{"acknowledge"}, {"reads"}, {"after"}, {"node"}}, opaque_body{}, by_key},
       {"GET", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
        {{"id"}, {"key"}}, {}, with_caller | route::by_first_parameter},
       {"DELETE", "/api/v1/services/{service}/{entity}/{key}/{request}", user_role::write, call,
@@ -451,9 +453,18 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
     options->read_only |= request.method == "GET" || entity->handler->is_read_only;
+  const auto* actor = node_->entity_host ? node_->entity_host->find_actor(name) : nullptr;
+  if (request.query.contains("node") && (actor == nullptr || actor->is_singleton))
+    return reject_call(call, 400, "node: " + name + " is not an actor on each node; omit it");
+  const auto wait = parse_wait_preference(request);
+  if (!wait) return reject_call(call, 400, wait.error().text);
+  // A shorter wait applies to an entity only after the commit, so that it gets the status 202.
+  if (*wait && (actor != nullptr || **wait > node_->timing.request_timeout))
+    options->timeout = **wait;
   if (!access.restrict_to_role(*options, is_replicated(name)))
     return calls_.refuse(name, access.refuse("the role write"), call.reply);
-  calls_.execute(name, target, std::move(request.body), *options, access, call.reply);
+  calls_.execute(name, target, std::move(request.body), *options, access, call.reply,
+                 call.text("node"));
 }
 
 void admin_api::transfer_leaders(const routed_request& call) const {

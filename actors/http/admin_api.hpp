@@ -28,10 +28,11 @@ namespace understudy {
 class admin_api {
  public:
   /// Creates the API for `services`. A service that has no entry in `service_configs`, such as a
-  /// singleton or a virtual IP group, counts as unreplicated with one partition.
+  /// singleton or a virtual IP group, counts as unreplicated with one partition. The
+  /// `each_node_actors` can be called like services, but have no status.
   admin_api(node_ptr node, std::vector<service> services,
             std::vector<service_config> service_configs = {}, status_extension extension = {},
-            settings_check check_settings = {});
+            settings_check check_settings = {}, const std::vector<service>& each_node_actors = {});
   admin_api(const admin_api&) = delete;
   admin_api& operator=(const admin_api&) = delete;
 

@@ -14,13 +14,14 @@ struct ServiceList {         # The response to GET /api/v1/services.
 
   struct Service {
     name @0 :Text;
-    classId @1 :Text $Json.name("class");  # Only for a singleton.
+    classId @1 :Text $Json.name("class");  # Only for a plain actor.
     replication @2 :Text;
     requests @3 :List(Text);
     entities @4 :List(Entity);
     # True if requests with the default levels may alternate between the nodes without a weaker
     # guarantee than one node gives.
     anyNode @5 :Bool $Json.name("any_node");
+    onEachNode @6 :Bool $Json.name("on_each_node");  # True for a plain actor on each node.
   }
 
   struct Entity {

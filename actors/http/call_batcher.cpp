@@ -169,7 +169,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
   /// Adds a request, or responds with an error if `json` is invalid or `access` is insufficient.
   void add(const call_target& target, std::string_view json, const submit_options& options,
-           const http_access& access, const http_reply& reply, std::uint64_t caller) {
+           const http_access& access, const http_reply& reply, std::uint64_t caller,
+           const std::string& actor_node) {
     auto parsed =
         std::visit([&](const auto& each) { return parse_call(each, json, access); }, target);
     const auto counted_as = counted_type_of(target);
@@ -188,16 +189,22 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
               (*type)->audited_action(parsed->body->getRoot<capnp::AnyPointer>().asReader());
           !action.empty())
         access.audit(service_ + " " + escape_key(action.substr(0, 256)), reply);
-    reply.set_fallback(node_->timing.request_timeout + event_loop_grace,
-                       fallback_response(options));
+    const auto* entity = std::get_if<entity_target>(&target);
+    const bool has_late_reply =
+        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
+    const auto timeout = detail::timeout_or(options.timeout, node_->timing.request_timeout);
+    // The long poll for a late reply starts after the commit.
+    if (timeout > node_->timing.request_timeout && !has_late_reply)
+      reply.start_long_poll(timeout + event_loop_grace, fallback_response(options));
+    else
+      reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
     const auto flow = flow_of(target, *parsed->body, access, caller);
-    requests_.push_back(
-        {parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow});
+    requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
+                         false, actor_node});
     calls_.push_back({reply, parsed->reply, {}});
     calls_.back().is_read_only = options.read_only;
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
-    if (const auto* entity = std::get_if<entity_target>(&target);
-        entity != nullptr && entity->handler != nullptr && entity->handler->has_responder)
+    if (has_late_reply)
       calls_.back().open = std::make_shared<open_call>(
           open_call{{*node_, service_, requests_.back(), entity->resumed, entity->cancels},
                     *entity,
@@ -226,7 +233,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
         self->on_outcome(i, std::move(outcome));
       };
-    understudy::post(gateway_, execute_batch{std::exchange(requests_, {})});
+    understudy::post(gateway_, execute_batch{std::exchange(requests_, {}), service_});
   }
 
  private:
@@ -340,7 +347,8 @@ void call_batcher::refuse(const std::string& service_name, const http_response& 
 
 void call_batcher::execute(const std::string& service_name, const call_target& target,
                            std::string json, const submit_options& options,
-                           const http_access& access, const http_reply& reply) {
+                           const http_access& access, const http_reply& reply,
+                           const std::string& actor_node) {
   if (!has_keys_in_body(target))
     if (const auto refusal = authorize_keys(target, nullptr, options, access, reply)) {
       count_request(*node_, service_name, counted_type_of(target), request_result::rejected);
@@ -354,25 +362,24 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
   if (const auto bytes = json.size(); bytes > small_message_bytes_max) {
     // Unknown, because the worker may submit the request just as this time ends.
     reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
-    return reply.convert_on_worker(bytes,
-                                   [alone = std::make_shared<batch>(node_, service_name), target,
-                                    json = std::move(json), options, access, reply, caller] {
-                                     if (reply.is_abandoned())
-                                       return alone->refuse_abandoned(target, reply);
-                                     alone->add(target, json, options, access, reply, caller);
-                                     alone->submit();
-                                   });
+    return reply.convert_on_worker(
+        bytes, [alone = std::make_shared<batch>(node_, service_name), target,
+                json = std::move(json), options, access, reply, caller, actor_node] {
+          if (reply.is_abandoned()) return alone->refuse_abandoned(target, reply);
+          alone->add(target, json, options, access, reply, caller, actor_node);
+          alone->submit();
+        });
   }
   auto& open = open_batch(service_name);
   if (const auto joined = open.lock())
-    return joined->add(target, json, options, access, reply, caller);
+    return joined->add(target, json, options, access, reply, caller, actor_node);
   const auto started = std::make_shared<batch>(node_, service_name);
   open = started;
   reply.run_on_socket_thread([&open, started] {
     open.reset();
     started->submit();
   });
-  started->add(target, json, options, access, reply, caller);
+  started->add(target, json, options, access, reply, caller, actor_node);
 }
 
 }  // namespace understudy

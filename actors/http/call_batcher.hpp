@@ -36,8 +36,10 @@ class call_batcher {
   /// Executes the request `json` and responds through `reply`. Call on its socket thread.
   /// The request is refused unless `access` covers the keys
   /// that the request declares. For a client that may not write, `options.read_only` must be set.
+  /// `actor_node` becomes execute_request::node.
   void execute(const std::string& service_name, const call_target& target, std::string json,
-               const submit_options& options, const http_access& access, const http_reply& reply);
+               const submit_options& options, const http_access& access, const http_reply& reply,
+               const std::string& actor_node);
   /// Sends `response` to an invalid or forbidden call, and counts the call as rejected.
   void refuse(const std::string& service_name, const http_response& response,
               const http_reply& reply) const;

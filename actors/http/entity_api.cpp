@@ -174,13 +174,9 @@ void read_request_options(entity_target& target, const http_request& request) {
       target.cursor = last->second;
   }
   if (!target.handler->has_responder) return;
-  const auto prefer =
-      request.headers.find("Prefer");  // RFC 7240: an invalid preference is ignored.
-  if (prefer == request.headers.end() || prefer->second.find("wait=") == std::string::npos) return;
-  const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
-  if (std::uint32_t seconds = 0;
-      std::from_chars(number.data(), number.data() + number.size(), seconds).ec == std::errc{})
-    target.wait = std::min(std::chrono::seconds{seconds}, detail::call_timeout_max);
+  const auto wait = parse_wait_preference(request);
+  if (!wait) throw rejected{wait.error().text};
+  target.wait = *wait;
 }
 
 void write_entity_type(message::ServiceList::Entity::Builder out,
@@ -340,6 +336,22 @@ void change_dead_letter(const routed_request& call,
 
 }  // namespace
 
+result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request) {
+  std::optional<std::chrono::seconds> wait;
+  const auto prefer = request.headers.find("Prefer");
+  if (prefer == request.headers.end() || prefer->second.find("wait=") == std::string::npos)
+    return wait;
+  const auto number = std::string_view{prefer->second}.substr(prefer->second.find("wait=") + 5);
+  std::uint32_t seconds = 0;
+  const auto error = std::from_chars(number.data(), number.data() + number.size(), seconds).ec;
+  if (error == std::errc::invalid_argument) return wait;  // RFC 7240 ignores what is invalid.
+  wait.emplace(seconds);
+  if (error == std::errc{} && *wait <= detail::call_timeout_max) return wait;
+  return failure{errc::invalid_input, "Prefer: wait must be at most " +
+                                          std::to_string(detail::call_timeout_max.count()) +
+                                          " seconds, which is the longest timeout of a call"};
+}
+
 result<entity_target> resolve_entity(const service& owner, const std::string& name,
                                      std::string_view rest, const http_request& request) {
   const auto entity = std::ranges::find(owner.receivers(), name, &detail::receiver_info::name);
@@ -444,9 +456,11 @@ std::string describe_services(const node_context& node, const std::vector<servic
     for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
       const auto& each = services[i++];
       listed.setName(each.name());
-      if (node.entity_host)
-        if (const auto* singleton = node.entity_host->find_singleton(each.name()))
-          listed.setClassId(singleton->class_id);
+      if (const auto* actor =
+              node.entity_host ? node.entity_host->find_actor(each.name()) : nullptr) {
+        listed.setClassId(actor->class_id);
+        listed.setOnEachNode(!actor->is_singleton);
+      }
       const auto config = std::ranges::find(configs, each.name(), &service_config::name);
       listed.setReplication(std::string{
           traits_of(config == configs.end() ? replication_pattern::none : config->replication)

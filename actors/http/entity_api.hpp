@@ -24,6 +24,10 @@ struct entity_target {
   std::optional<std::chrono::seconds> wait = {};  ///< From the header `Prefer: wait=N`.
 };
 
+/// Returns the time of the header `Prefer: wait=N`, or nullopt without one. Fails if the time
+/// exceeds the longest timeout of a call.
+result<std::optional<std::chrono::seconds>> parse_wait_preference(const http_request& request);
+
 /// Resolves the entity type `name`, and `rest`, the end of the path. `rest` is KEY/REQUEST, or KEY
 /// for the GET of a state. Fails with not_found for an unknown or private name, and with
 /// invalid_input for a bad key or for a parameter that the target does not take.

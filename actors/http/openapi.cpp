@@ -37,7 +37,8 @@ constexpr std::string_view openapi_frame = R"json({
       "Understudy-Retry-Age": {"in": "header", "schema": {"type": "integer", "minimum": 1, "maximum": 4294967295}, "description": "The milliseconds since the first attempt. With leader-follower replication, the status is 412 if the Idempotency-Key may be forgotten."},
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
       "traceparent": {"in": "header", "description": "The W3C trace context of the caller. An invalid value is ignored."},
-      "Prefer": {"in": "header", "description": "wait=SECONDS sets how long the node waits for a late reply."},
+      "Prefer": {"in": "header", "description": "wait=SECONDS, at most 300, sets how long the node waits for the reply. Only a late reply and a plain actor take less than the request timeout."},
+      "node": {"in": "query", "description": "Only for an actor on each node: the node whose actor answers, instead of the receiving node."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
       "Understudy-Groups": {"in": "header", "description": "The groups of that end user, separated by commas."}
     },
@@ -204,7 +205,8 @@ class openapi_writer {
     const auto path = "/api/v1/services/" + described.name() + "/";
     for (const auto& each : described.requests())
       if (!each.is_internal)
-        add_call(path + each.request.getShortDisplayName().cStr(), each.request, each.reply, {});
+        add_call(path + each.request.getShortDisplayName().cStr(), each.request, each.reply,
+                 {"node"});
     for (const auto& each : described.receivers())
       if (each.kind == detail::receiver_kind::entity) add_entity(path + each.name, each);
   }
@@ -234,8 +236,7 @@ class openapi_writer {
         further.insert(further.end(), {"key", "Understudy-Caller", "Understudy-Groups"});
         return further;
       };
-      auto& post = add_call(call, each.request, each.reply,
-                            with_caller(each.has_responder ? names{"Prefer"} : names{}));
+      auto& post = add_call(call, each.request, each.reply, with_caller({}));
       auto query = with_caller({"request", "reads", "after"});
       if (each.request.findFieldByName("cursor") != nullptr) query.emplace_back("cursor");
       if (each.is_read_only) add_watch(add_operation(call, "get", each.reply, query));
@@ -261,8 +262,9 @@ class openapi_writer {
 
   openapi_node& add_call(const std::string& path, capnp::StructSchema request,
                          capnp::StructSchema reply, names parameters) {
-    parameters.insert(parameters.end(), {"acknowledge", "reads", "after", "Idempotency-Key",
-                                         "Understudy-Retry-Age", "If-Match", "traceparent"});
+    parameters.insert(parameters.end(),
+                      {"acknowledge", "reads", "after", "Idempotency-Key", "Understudy-Retry-Age",
+                       "If-Match", "Prefer", "traceparent"});
     auto& operation = add_operation(path, "post", reply, parameters);
     operation["requestBody"] = {{"required", true},
                                 {"content", json_content(schemas_.refer_to(request, true))}};

@@ -2,12 +2,12 @@
 
 #include "actors/active_passive/address_follows_leader.hpp"
 #include "actors/backup/backup_agent.hpp"
+#include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/gateway.hpp"
 #include "actors/client/job_runner.hpp"
 #include "actors/cluster/metadata_group.hpp"
 #include "actors/cluster/node_announcer.hpp"
 #include "actors/cluster/view_agent.hpp"
-#include "actors/entity/actor_proxy.hpp"
 #include "actors/entity/crash_reporter.hpp"
 #include "actors/entity/relay.hpp"
 #include "actors/entity/watch_hub.hpp"
@@ -18,7 +18,6 @@
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "actors/router/router_actor.hpp"
-#include "actors/singleton/keys.hpp"
 #include "actors/singleton/singleton.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
@@ -88,11 +87,36 @@ child_spec gateway_child(const node_ptr& node, const std::string& name, actor_ke
           .start = start_with(spawn_gateway, node, name, target, final_rejections, partitions)};
 }
 
+singleton_config singleton_settings(const node_context& node, const node_plan& plan,
+                                    const std::string& name) {
+  const auto* configured = plan.config->find_singleton(name);
+  return configured != nullptr ? *configured : default_singleton(name, node.timing);
+}
+
+std::vector<proxied_actor> proxied_actors(const node_context& node, const node_plan& plan) {
+  std::vector<proxied_actor> actors;
+  for (const auto& each : plan.application.actors) {
+    if (each.receiver) actors.push_back({each.name});
+    if (each.is_singleton()) actors.back().singleton = singleton_settings(node, plan, each.name);
+  }
+  return actors;
+}
+
+/// Returns a service with the name and the request types of a plain actor, but without handlers.
+service describe_as_service(const detail::receiver_info& actor) {
+  service described{actor.name};
+  for (const auto& each : actor.handlers)
+    detail::service_access::requests(described).push_back({.id = each.type(),
+                                                           .request = each.request,
+                                                           .reply = each.reply,
+                                                           .run = {},
+                                                           .is_internal = !each.is_public});
+  return described;
+}
+
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
                            const app_actor& definition) {
-  auto settings = default_singleton(definition.name, node->timing);
-  for (const auto& each : plan->config->singletons)
-    if (each.name == definition.name) settings = each;
+  const auto settings = singleton_settings(*node, *plan, definition.name);
   return {.name = "singleton " + definition.name,
           .start = start_with(spawn_singleton, node, definition, settings),
           .drain_timeout = settings.drain_timeout + seconds{4}};
@@ -147,9 +171,6 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
        .start = start_with(backup::spawn_agent, node, plan->config, plan->versions)});
   for (const auto& singleton : singletons_of(application))
     spec.children.push_back(singleton_child(node, plan, singleton));
-  for (const auto& singleton : singletons_of(application))
-    spec.children.push_back(
-        gateway_child(node, singleton.name, singletons::proxy_key(singleton.name), true, {}));
   if (const auto* local = config.find_node(node->name))
     for (const auto& frontend : application.frontends)
       if (auto it = local->frontends.find(frontend.config_key); it != local->frontends.end())
@@ -181,7 +202,7 @@ duration drain_timeout_of(const node_plan& plan) {
   return longest;
 }
 
-/// Returns the actors that the program's entities, plain actors and periodic tasks need. These
+/// Returns the actors that the program's entities and periodic tasks need. These
 /// actors start before the heartbeat monitor, so they are running once a peer sees this node alive.
 std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& plan) {
   const auto& services = node->entity_host->services();
@@ -190,11 +211,6 @@ std::vector<child_spec> entity_children(const node_ptr& node, const plan_ptr& pl
   if (has_entities || !node->entity_host->tasks().empty())
     children.push_back(
         {.name = "crash reporter", .start = start_with(entities::spawn_crash_reporter, node)});
-  if (std::ranges::any_of(plan->application.actors, [](const app_actor& each) {
-        return each.receiver && !each.is_singleton();
-      }))
-    children.push_back({.name = "actor proxy",
-                        .start = start_with(entities::spawn_actor_proxy, node, plan->node_table)});
   if (!plan->application.actors.empty())
     children.push_back(
         {.name = "job runner",
@@ -258,6 +274,11 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
                            plan->versions)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
+  // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
+  if (const auto actors = proxied_actors(*node, *plan); !actors.empty())
+    spec.children.insert(
+        std::ranges::find(spec.children, "serving", &child_spec::name),
+        {.name = "actor proxy", .start = start_with(spawn_actor_proxy, node, actors)});
   const auto early = entity_children(node, plan);
   spec.children.insert(spec.children.begin() + 1, early.begin(), early.end());
   // Stops after all actors that report spans.
@@ -296,7 +317,7 @@ void validate_unique_names(const std::vector<service>& services) {
     if (each.name() == metadata_group_name)
       throw std::invalid_argument{"the name " + each.name() + " is reserved; rename the service"};
     else if (!names.insert(each.name()).second)
-      throw std::invalid_argument{"two services or singletons are named " + each.name()};
+      throw std::invalid_argument{"two services or plain actors are named " + each.name()};
 }
 
 /// Returns one RocksDB engine for all services of the node, which thus share the block cache. The
@@ -387,15 +408,25 @@ std::vector<app_actor> singletons_of(const app& application) {
   return found;
 }
 
+std::vector<service> each_node_services(const app& application) {
+  std::vector<service> services;
+  for (const auto& each : application.actors)
+    if (each.receiver && !each.is_singleton())
+      services.push_back(describe_as_service(*each.receiver));
+  return services;
+}
+
 std::vector<service> callable_services(const app& application) {
   auto services = application.services;
-  for (const auto& singleton : singletons_of(application))
-    services.push_back(describe_singleton(singleton));
+  for (const auto& each : application.actors)
+    if (each.receiver) services.push_back(describe_as_service(*each.receiver));
   return services;
 }
 
 std::vector<service> reported_services(const app& application, const cluster_config& config) {
-  auto services = callable_services(application);
+  auto services = application.services;
+  for (const auto& each : singletons_of(application))
+    services.push_back(describe_as_service(*each.receiver));
   for (const auto& each : config.services)
     if (each.addresses) services.emplace_back(leader_address_name(each.name));
   return services;
@@ -406,10 +437,11 @@ node_program make_program(const app& application, const cluster_config& config,
                           const limits_adjuster& adjust_limits) {
   const auto reported = reported_services(application, config);
   validate_unique_names(reported);
+  validate_unique_names(callable_services(application));
   validate_services(application);
   validate_pages(application);
   validate_entities(application, config);
-  if (reported.size() > callable_services(application).size() && !make_vip_manager)
+  if (reported.size() > reported_services(application, {}).size() && !make_vip_manager)
     throw std::invalid_argument{
         "a service has virtual addresses, but this program has no vip_manager_factory"};
   std::vector<reported_service> names;

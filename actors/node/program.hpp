@@ -19,12 +19,16 @@ namespace understudy {
 /// Returns the actors of `application` that run on one node.
 std::vector<app_actor> singletons_of(const app& application);
 
+/// Returns the plain actors on each node in the form of services without handlers. The HTTP API,
+/// the `call` command and the metrics read the schemas from such a service.
+std::vector<service> each_node_services(const app& application);
+
 /// Returns the services that clients can call by name: the app's services, followed by the app's
-/// singletons in the form of services.
+/// plain actors in the form of services.
 std::vector<service> callable_services(const app& application);
 
-/// Returns the services that appear in a node's status: the callable services, followed by one
-/// entry for each group that holds the virtual IP addresses of a service.
+/// Returns the services that appear in a node's status: the services and singletons, followed by
+/// one entry for each group that holds the virtual IP addresses of a service.
 std::vector<service> reported_services(const app& application, const cluster_config& config);
 
 /// Creates a node's manager for the virtual IP addresses that follow the leader of `service`.

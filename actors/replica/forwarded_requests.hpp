@@ -1,6 +1,6 @@
 #pragma once
 /// The table of pending requests of an actor that forwards its clients' requests to other nodes: a
-/// router or a singleton's proxy. Lives inside that actor.
+/// router. Lives inside that actor.
 ///
 /// Toward a service_client, the table acts as a leader. The table opens sessions, deduplicates
 /// retries (reply_cache.hpp), and sends each outcome to the client that awaits the outcome. The

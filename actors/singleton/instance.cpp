@@ -2,7 +2,6 @@
 
 #include "actors/client/actor_host.hpp"
 #include "actors/singleton/lease.hpp"
-#include "actors/singleton/pending_request.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -10,48 +9,45 @@ namespace understudy::singletons {
 
 namespace {
 
-request_result result_of(call_outcome ended) {
-  using message::SingletonOutcome;
-  const auto kind = ended.kind == outcome_kind::done       ? SingletonOutcome::DONE
-                    : ended.kind == outcome_kind::rejected ? SingletonOutcome::REJECTED
-                                                           : SingletonOutcome::UNKNOWN;
-  return {kind, ended.reason, std::move(ended.text),
-          std::move(kind == SingletonOutcome::REJECTED ? ended.code : ended.reply)};
-}
-
 class instance_host final : public detail::actor_host {
  public:
   instance_host(caf::actor_config& config, node_ptr context, const app_actor& definition,
-                std::shared_ptr<understudy::actor> object, const singleton_context& start)
+                std::shared_ptr<understudy::actor> object, const singleton_context& start,
+                duration heartbeat)
       : actor_host(config, std::move(context), *definition.receiver, std::move(object), start,
                    nullptr),
-        lease_(start.lease) {}
-
-  caf::behavior make_behavior() override {
-    if (may_run()) start_object();
-    return serve({}, {[this](const pending_request& request) { handle_request(request); },
-                      [this](const requests_drained&) { quit_after_sending_calls(); }});
-  }
+        lease_(start.lease),
+        heartbeat_(heartbeat) {}
 
  private:
-  /// Without the lease, drops every message except the manager's kill. A dropped pending_request
-  /// reports that the request was not accepted, so the proxy sends it to the next instance.
-  bool may_run() const override { return lease_->is_valid(now()); }
+  caf::behavior make_behavior() override {
+    schedule_announcement();
+    return actor_host::make_behavior();
+  }
 
-  void handle_request(const pending_request& request) {
-    const auto started = request.start();
-    run_handler(started.getType(), started.getBody(),
-                [request](call_outcome ended) { request.finish(result_of(std::move(ended))); });
+  /// Without the lease, drops every message except the manager's kill.
+  bool may_run() const override { return lease_->is_valid(now()); }
+  bool drains_requests() const override { return true; }
+
+  void schedule_announcement() {
+    after(heartbeat_, [this] {
+      if (is_object_stopped()) return;
+      announce(true);
+      schedule_announcement();
+    });
   }
 
   std::shared_ptr<const singleton_lease> lease_;
+  duration heartbeat_;
 };
 
 }  // namespace
 
 caf::actor spawn_instance(caf::actor_system& system, const node_ptr& node,
-                          const app_actor& definition, const singleton_context& start) {
-  return system.spawn<instance_host>(node, definition, definition.make_instance(), start);
+                          const app_actor& definition, const singleton_context& start,
+                          duration heartbeat) {
+  return system.spawn<instance_host>(node, definition, definition.make_instance(), start,
+                                     heartbeat);
 }
 
 }  // namespace understudy::singletons

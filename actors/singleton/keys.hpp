@@ -9,10 +9,6 @@
 
 namespace understudy::singletons {
 
-/// Returns the key of the proxy, which forwards the requests of a node's clients to the instance.
-inline actor_key proxy_key(std::string_view name) {
-  return actor_key_of("singleton/" + std::string{name});
-}
 /// Returns the registry key of the manager, the actor that starts and stops the instance of the
 /// singleton `name` on each node.
 inline actor_key manager_key(std::string_view name) {

@@ -1,24 +1,18 @@
 #pragma once
 /// The manager is the actor that runs a singleton's instance while this node is elected as the
-/// singleton's active node. The manager starts the instance, delivers requests, restarts the
+/// singleton's active node. The manager starts the instance, restarts the
 /// instance after a crash, and stops the instance gracefully when another node is to take over. The
 /// manager kills the instance when the lease, this node's time-limited right to run the instance,
 /// expires on this node's clock.
 ///
-/// Owns the instance and its lease. Also owns the execution tables of the last few instances, which
-/// hold the results for duplicate requests.
+/// Owns the instance and its lease. Calls reach the instance through the actor proxy
+/// (actors/client/calls), and bypass the manager.
 ///
-/// Receives SingletonRequest from proxies, the per-node actors that forward client requests. Sends
-/// SingletonLocation and SingletonReply to the proxies. Receives the commands to start and stop the
-/// instance from instance_adapter, as tasks. Sends health_changed to the actor that supervises this
-/// node's active or standby role.
+/// Receives the commands to start and stop the instance from instance_adapter, as tasks. Sends
+/// health_changed to the actor that supervises this node's active or standby role.
 ///
-/// Invariants:
-/// - At most one instance exists. The next instance starts only after the previous instance is
-///   down.
-/// - No request is delivered to an instance that is stopping or whose lease has expired.
-/// - A request is delivered at most once to an instance, and each delivered request gets exactly
-///   one result.
+/// Invariant: at most one instance exists. The next instance starts only after the previous
+/// instance is down.
 ///
 /// An instance that terminates or fails to start is restarted after a backoff. After too many
 /// restarts, the manager reports this node as unhealthy, which causes a failover.
@@ -27,16 +21,11 @@
 #include <understudy/plain_actor.hpp>
 
 #include "actors/active_passive/group.hpp"
-#include "actors/singleton/execution_table.hpp"
 #include "actors/singleton/lease.hpp"
-#include "actors/singleton/pending_request.hpp"
 #include "runtime/config/singleton_config.hpp"
 #include "runtime/ports/vip_manager.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 
-#include <atomic>
-#include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -74,45 +63,16 @@ class manager final : public node_actor {
   caf::behavior make_behavior() override;
 
  private:
-  /// Identifies a running or terminated singleton instance, and holds the results of its requests
-  /// for deduplication.
-  struct instance_record {
-    std::uint64_t instance_id = 0;
-    understudy::epoch epoch;
-    execution_table executions;
-  };
-  using instance_record_ptr = std::shared_ptr<instance_record>;
-  /// A request that was delivered to an instance and has no result yet.
-  struct delivery {
-    instance_record_ptr instance;
-    request_id id;
-    understudy::address reply_to;
-    std::shared_ptr<std::atomic<request_phase>> phase;
-  };
-
-  // Instance lifecycle
   void start_instance(start_reason reason, node_id from);
   void on_instance_started(start_reason reason, node_id from);
   void on_down(const caf::down_msg& down);
   void on_instance_crashed(const std::string& reason);
   void report_crash_loop(const std::string& reason);
   void stop_instance(bool force);
-  void end_instance_if_drained();
   void on_instance_stopped();
   void watch_lease(std::uint64_t generation);
   void on_lease_expired();
-  // Requests
-  void handle_request(const frame& f, const understudy::sender& from);
-  void deliver(const frame& f, const request_id& id, const understudy::address& from);
-  void on_request_completed(const request_completed& completed);
-  void fail_open_requests();
-  void send_reply(const instance_record& record, const request_id& id,
-                  const understudy::address& to, const request_result& result);
-  void announce(bool live);
-  void schedule_announcement(std::uint64_t instance_id);
-  void stop_accepting();
-  bool is_serving() const;
-  instance_record_ptr find_instance(std::uint64_t instance_id) const;
+  void set_live_gauge(bool is_live);
 
   app_actor singleton_;
   singleton_config config_;
@@ -123,10 +83,6 @@ class manager final : public node_actor {
   std::shared_ptr<understudy::singleton_lease> lease_;  ///< Null while this node is not active.
   caf::actor instance_;
   bool stopping_ = false;  ///< True while the instance is being stopped and receives no requests.
-  instance_record_ptr current_;           ///< The record of the running instance.
-  std::deque<instance_record_ptr> past_;  ///< The records of terminated instances, newest first.
-  std::map<std::uint64_t, delivery> deliveries_;
-  std::uint64_t last_ticket_ = 0;
   /// Incremented when the instance's lease is replaced or dropped. Timers that were set under an
   /// older value are ignored.
   std::uint64_t generation_ = 0;

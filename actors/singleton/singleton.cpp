@@ -3,7 +3,6 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/instance_adapter.hpp"
 #include "actors/singleton/manager.hpp"
-#include "actors/singleton/proxy.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <memory>
@@ -52,21 +51,6 @@ child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr
           .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{2}};
 }
 
-/// Returns the supervisor of the manager and the role supervisor. The role supervisor starts last
-/// and so stops first, because its handover needs a running manager.
-child_spec lifecycle_child(const node_ptr& node, const singleton_parts_ptr& parts) {
-  return {.name = "lifecycle",
-          .start =
-              [node, parts](caf::actor_system& system) {
-                supervisor_spec spec;
-                spec.name = "lifecycle of " + parts->definition.name;
-                spec.strategy = strategy::rest_for_one;
-                spec.children = {manager_child(node, parts), role_supervisor_child(node, parts)};
-                return spawn_supervisor(system, node, std::move(spec)).root;
-              },
-          .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{3}};
-}
-
 }  // namespace
 
 caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
@@ -75,24 +59,10 @@ caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
   parts->config.name = definition.name;
   supervisor_spec spec;
   spec.name = "singleton " + definition.name;
-  spec.children = {{.name = "proxy",
-                    .start =
-                        [node, parts](caf::actor_system& actors) {
-                          return spawn_proxy(actors, node, parts->config);
-                        }},
-                   lifecycle_child(node, parts)};
+  spec.strategy = strategy::rest_for_one;
+  // The role supervisor starts last and so stops first, because its handover needs the manager.
+  spec.children = {manager_child(node, parts), role_supervisor_child(node, parts)};
   return spawn_supervisor(system, node, std::move(spec)).root;
-}
-
-service describe_singleton(const app_actor& definition) {
-  service described{definition.name};
-  for (const auto& each : definition.receiver->handlers)
-    detail::service_access::requests(described).push_back({.id = each.type(),
-                                                           .request = each.request,
-                                                           .reply = each.reply,
-                                                           .run = {},
-                                                           .is_internal = !each.is_public});
-  return described;
 }
 
 }  // namespace understudy

@@ -3,25 +3,20 @@
 /// define a singleton with on_one_node().
 ///
 /// The nodes elect the node that runs the instance. They use the same election as an active-passive
-/// group, but move no virtual IP address. Each node runs a proxy, an actor that forwards requests
-/// to the instance, and a manager, an actor that runs the instance while the node is active.
+/// group, but move no virtual IP address. Each node runs a manager, an actor that runs the instance
+/// while the node is active. The actor proxy (actors/client/calls) carries the calls.
 
 #include <understudy/plain_actor.hpp>
-#include <understudy/service.hpp>
 
 #include "runtime/config/singleton_config.hpp"
 
 namespace understudy {
 
-/// Spawns one node's part of the singleton `definition`: the proxy, and the actors that run the
-/// instance while this node is active.
+/// Spawns one node's part of the singleton `definition`: the actors that run the instance while
+/// this node is active.
 /// @returns the supervisor of these actors. On `user_shutdown`, the supervisor hands the singleton
 ///   over to another node before terminating.
 caf::actor spawn_singleton(caf::actor_system& system, const node_ptr& node,
                            const app_actor& definition, const singleton_config& config);
-
-/// Returns a service with the name and the request types of the singleton `definition`, but without
-/// handlers. The HTTP API, the `call` command and the metrics read the schemas from this service.
-service describe_singleton(const app_actor& definition);
 
 }  // namespace understudy

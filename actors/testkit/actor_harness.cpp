@@ -1,8 +1,7 @@
 #include "actors/testkit/actor_harness.hpp"
 
-#include "actors/client/actor_transport.hpp"
+#include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/job_runner.hpp"
-#include "actors/entity/actor_proxy.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -48,8 +47,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   host.spawn([](caf::actor_system& system, const node_ptr& context) {
     return spawn_job_runner(system, context, {});
   });
-  host.spawn([](caf::actor_system& system, const node_ptr& context) {
-    return entities::spawn_actor_proxy(system, context, std::make_shared<node_status_table>());
+  host.spawn([this](caf::actor_system& system, const node_ptr& context) {
+    return spawn_actor_proxy(system, context, {{receiver_.name}});
   });
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
@@ -87,8 +86,11 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
   auto& host = simulation_->node(node_);
   const auto send = [&] {
     post(host.context()->registry->find(actor_proxy_key()),
-         call_actor{node_, receiver_.name, type, body,
-                    [result](call_outcome ended) { result->complete(std::move(ended)); }, timeout});
+         call_actor{receiver_.name,
+                    {type,
+                     body,
+                     [result](call_outcome ended) { result->complete(std::move(ended)); },
+                     {.timeout = timeout}}});
   };
   is_running_ ? send() : run_simulation([&] { host.call(send); });
   return result;

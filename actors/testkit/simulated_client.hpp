@@ -46,7 +46,7 @@ class simulated_client final : public caller, private detail::call_transport {
   /// `client_index` distinguishes the clients of one node.
   simulated_client(sim::node& host, std::string service, unsigned client_index,
                    partitioning partitions = {});
-  /// Creates a client that sends to the local actor `target`, such as a singleton's proxy, instead
+  /// Creates a client that sends to the local actor `target`, such as a router, instead
   /// of the service's replica. The client treats rejections from `target` as final (see
   /// service_client::options::final_rejections).
   simulated_client(sim::node& host, std::string service, unsigned client_index, actor_key target);

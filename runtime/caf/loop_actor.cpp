@@ -1,5 +1,13 @@
 #include "runtime/caf/loop_actor.hpp"
 
+#include "runtime/caf/call_on_loop.hpp"
+
+#include <caf/io/network/multiplexer.hpp>
+
+#include <chrono>
+#include <deque>
+#include <thread>
+
 namespace understudy {
 
 namespace {
@@ -15,6 +23,84 @@ bool is_kill(caf::mailbox_element& element) {
   return exit != nullptr && exit->reason == caf::exit_reason::kill;
 }
 
+/// Runs the actors of run_in_slices() that have messages, in turns. Each event loop has one queue.
+class slice_queue {
+ public:
+  /// Schedules `actor`, from any thread.
+  static void push(actor_loop& loop, caf::strong_actor_ptr actor) {
+    if (static_cast<caf::io::network::multiplexer&>(loop).thread_id() != std::this_thread::get_id())
+      return call_on_loop(loop, [&loop, actor] { push(loop, actor); });
+    thread_local std::weak_ptr<slice_queue> scheduled;
+    if (auto* queue = running) return queue->ready_.push_back(std::move(actor));
+    auto queue = scheduled.lock();
+    if (!queue || queue->ready_.empty()) {
+      scheduled = queue = std::make_shared<slice_queue>();
+      run_later(loop, queue);
+    }
+    queue->ready_.push_back(std::move(actor));
+  }
+
+ private:
+  /// Long enough that a poll costs less than 1 % of it, and shorter than a round trip on a LAN.
+  static constexpr std::chrono::microseconds slice_length{100};
+  /// The messages that an actor handles between two readings of the clock.
+  static constexpr std::size_t turn_messages_max = 16;
+  static inline thread_local slice_queue* running = nullptr;
+
+  static void run_later(actor_loop& loop, std::shared_ptr<slice_queue> queue) {
+    call_on_loop(loop, [&loop, queue = std::move(queue)] {
+      queue->run_slice(loop);
+      if (!queue->ready_.empty()) run_later(loop, queue);
+    });
+  }
+
+  void run_slice(actor_loop& loop) {
+    running = this;
+    const auto end = std::chrono::steady_clock::now() + slice_length;
+    do {
+      auto next = std::move(ready_.front());
+      ready_.pop_front();
+      if (static_cast<loop_actor*>(next->get())->resume(&loop, turn_messages_max) ==
+          caf::resumable::resume_later)
+        ready_.push_back(std::move(next));
+    } while (!ready_.empty() && std::chrono::steady_clock::now() < end);
+    running = nullptr;
+  }
+
+  std::deque<caf::strong_actor_ptr> ready_;
+};
+
+/// Passes `actor` to the slice_queue if a message wakes the actor.
+class slice_unit final : public actor_loop {
+ public:
+#if UNDERSTUDY_CAF_1
+  slice_unit(loop_actor& actor, actor_loop& loop) : actor_(actor), loop_(loop) {}
+  void schedule(caf::resumable*) override {
+    wake();
+  }
+  void delay(caf::resumable*) override {
+    wake();
+  }
+  void start() override {}
+  void stop() override {}
+#else
+  slice_unit(loop_actor& actor, actor_loop& loop)
+      : actor_loop(&actor.home_system()), actor_(actor), loop_(loop) {}
+  void exec_later(caf::resumable*) override {
+    wake();
+  }
+#endif
+
+ private:
+  /// Takes over the reference that enqueue() has added.
+  void wake() {
+    slice_queue::push(loop_, caf::strong_actor_ptr{actor_.ctrl(), false});
+  }
+
+  loop_actor& actor_;
+  actor_loop& loop_;
+};
+
 }  // namespace
 
 template <class Content>
@@ -24,6 +110,8 @@ bool loop_actor::dispatch_directly(const Content& content) {
     receive(*f);
   else if (const auto* work = get_single<task>(content))
     (*work)();
+  else if (const auto* value = get_single<local_message>(content))
+    return direct_handlers_.dispatch(*value);
   else
     return false;
   return true;
@@ -50,7 +138,10 @@ void loop_actor::set_direct_dispatch(bool enabled) {
 }
 
 bool loop_actor::enqueue(caf::mailbox_element_ptr element, actor_loop* unit) {
-  return event_based_actor::enqueue(std::move(element), loop_ != nullptr ? loop_ : unit);
+  if (!runs_in_slices_)
+    return event_based_actor::enqueue(std::move(element), loop_ != nullptr ? loop_ : unit);
+  slice_unit sliced{*this, *loop_};
+  return event_based_actor::enqueue(std::move(element), &sliced);
 }
 
 /// With an interceptor, lets CAF handle one message at a time.
@@ -77,7 +168,10 @@ void loop_actor::set_direct_dispatch(bool enabled) {
 }
 
 void loop_actor::enqueue(caf::mailbox_element_ptr element, actor_loop* unit) {
-  event_based_actor::enqueue(std::move(element), loop_ != nullptr ? loop_ : unit);
+  if (!runs_in_slices_)
+    return event_based_actor::enqueue(std::move(element), loop_ != nullptr ? loop_ : unit);
+  slice_unit sliced{*this, *loop_};
+  event_based_actor::enqueue(std::move(element), &sliced);
 }
 
 void loop_actor::enqueue(caf::strong_actor_ptr from, caf::message_id id, caf::message content,

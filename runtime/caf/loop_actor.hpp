@@ -11,6 +11,7 @@
 /// - resume() runs the resumable and releases the reference.
 /// - The multiplexer's destructor releases the resumables that remain in the pipe.
 
+#include "runtime/caf/post.hpp"
 #include "runtime/caf/systems.hpp"
 #include "runtime/caf/task.hpp"
 
@@ -47,6 +48,17 @@ class loop_actor : public caf::event_based_actor {
   /// protocol messages) to receive() and runs tasks (closures) immediately. Only other messages
   /// reach the CAF behavior.
   void set_direct_dispatch(bool enabled);
+  /// Extends direct dispatch to the values for which `handlers` has a handler. The behavior must
+  /// have the same handlers, because CAF 1.x asks the behavior first.
+  void set_direct_handlers(local_handlers handlers) {
+    direct_handlers_ = std::move(handlers);
+  }
+  /// Lets the actor share a short time slice with the other such actors, in which they answer each
+  /// other without a poll of the sockets in between. A poll costs more than a small handler. After
+  /// the slice, the loop polls, and runs all other work. Call in the constructor.
+  void run_in_slices() {
+    runs_in_slices_ = loop_ != nullptr;
+  }
   /// Sets a function `f(handle)` that runs for each message except a kill. `f` calls `handle()` to
   /// let the actor handle the message. Otherwise the message is dropped.
   void set_interceptor(std::function<void(kj::FunctionParam<void()>)> f) {
@@ -55,12 +67,14 @@ class loop_actor : public caf::event_based_actor {
 
  private:
   virtual void receive(const frame&) {}
-  /// Returns true if `content` is a frame or a task, and has been handled.
+  /// Returns true if `content` needs no behavior, and has been handled.
   template <class Content>
   bool dispatch_directly(const Content& content);
 
   actor_loop* loop_;
   bool direct_dispatch_ = false;
+  bool runs_in_slices_ = false;
+  local_handlers direct_handlers_;
   std::function<void(kj::FunctionParam<void()>)> interceptor_;
 };
 

@@ -59,9 +59,9 @@ const hosted_service* entity_host::find_service(std::string_view name) const {
   return found == services_.end() ? nullptr : &*found;
 }
 
-const detail::receiver_info* entity_host::find_singleton(std::string_view name) const {
+const detail::receiver_info* entity_host::find_actor(std::string_view name) const {
   const auto found = std::ranges::find(actors_, name, &detail::receiver_info::name);
-  return found != actors_.end() && found->is_singleton ? &*found : nullptr;
+  return found != actors_.end() ? &*found : nullptr;
 }
 
 const detail::handler_info* entity_host::find_handler(const work_type& work) const {

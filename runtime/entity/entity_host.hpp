@@ -105,8 +105,8 @@ class entity_host {
   located_receiver locate(std::string_view class_id) const;
   /// Returns the service `name`, or null.
   const hosted_service* find_service(std::string_view name) const;
-  /// Returns the singleton `name`, or null.
-  const detail::receiver_info* find_singleton(std::string_view name) const;
+  /// Returns the plain actor `name`, or null.
+  const detail::receiver_info* find_actor(std::string_view name) const;
   const std::deque<hosted_service>& services() const { return services_; }
   /// Returns the handler that knows the message type of `work`, or null. An answer that only a step
   /// awaits has no handler of its own, so this is then any handler of the message.

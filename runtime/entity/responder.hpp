@@ -18,7 +18,8 @@ namespace understudy {
 /// open across failovers. The responder itself is valid only until the handler returns.
 ///
 /// A plain actor stores the responder. Copies refer to the same request, and only the first
-/// response counts. Without a response, the caller's outcome is unknown after its timeout.
+/// response counts, from any thread. The caller's outcome is unknown as soon as the last copy is
+/// destroyed without a response, or the actor ends.
 template <class Reply>
 class responder {
  public:

@@ -53,9 +53,11 @@ std::string class_name(std::string_view class_id) {
   return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
 }
 
-std::string singleton_address_error(const std::string& name, std::string_view class_id) {
-  return name + " is a singleton: call it through ref<" + class_name(class_id) +
-         ">{}, without a key";
+std::string actor_address_error(const std::string& name, std::string_view class_id,
+                                bool is_singleton) {
+  const auto reference = "ref<" + class_name(class_id) + ">";
+  return is_singleton ? name + " is a singleton: call it through " + reference + "{}, without a key"
+                      : name + " runs on each node: name the node, as in " + reference + "{\"a\"}";
 }
 
 std::string validate_parts(const receiver_info& receiver) {

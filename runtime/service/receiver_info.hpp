@@ -102,8 +102,10 @@ struct receiver_info {
 /// Returns the readable name of the class with the mangled name `class_id`.
 std::string class_name(std::string_view class_id);
 
-/// Returns the error for a call that addresses the singleton `name` by a node or as a service.
-std::string singleton_address_error(const std::string& name, std::string_view class_id);
+/// Returns the error for a call that addresses the plain actor `name` as a service, or in the way
+/// of the other placement.
+std::string actor_address_error(const std::string& name, std::string_view class_id,
+                                bool is_singleton);
 
 /// Checks the names of the tables and steps of `receiver`, like validate_receivers().
 std::string validate_parts(const receiver_info& receiver);

@@ -113,8 +113,8 @@ auto invoke_job(Job& job, const std::stop_token& stop) {
 /// dropped. docs/write/actors.md is the guide.
 class actor : public caller {
  public:
-  /// The request types that the actor handles. Clients outside the cluster can send these types to
-  /// a singleton, but cannot reach an actor that runs on each node.
+  /// The request types that the actor handles. Clients outside the cluster can send these types
+  /// too, over HTTP, with either placement.
   using requests = list<>;
   /// Further request types, which only callers inside the cluster can send.
   using messages = list<>;

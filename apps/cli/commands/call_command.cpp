@@ -20,6 +20,10 @@ bool has_entity_type(const service& owner, const std::string& name) {
 std::string parse_call_words(const std::vector<service>& services, std::vector<std::string> words,
                              call_options& options) {
   const auto owns = [&](const service& each) { return has_entity_type(each, words[0]); };
+  const auto handles = [&](const service& each) {
+    const auto* type = each.find(words[0]);
+    return type != nullptr && !type->is_internal;
+  };
   // An entity type may have the name of its service, as in `counter hits Add {}`.
   const auto named = std::ranges::find(services, words[0], &service::name);
   const bool starts_with_service =
@@ -32,6 +36,8 @@ std::string parse_call_words(const std::vector<service>& services, std::vector<s
     words.erase(words.begin());
   } else if (std::ranges::count_if(services, owns) == 1) {
     options.service = std::ranges::find_if(services, owns)->name();
+  } else if (std::ranges::count_if(services, handles) == 1) {
+    options.service = std::ranges::find_if(services, handles)->name();
   } else if (services.size() == 1) {
     options.service = services.front().name();
   } else {

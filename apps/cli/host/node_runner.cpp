@@ -93,7 +93,8 @@ class app_assembly final : public node_assembly {
       return check_program_settings(application_, view, settings, config_.uses_tls());
     };
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
-                                           config_.services, add_status, check_settings);
+                                           config_.services, add_status, check_settings,
+                                           each_node_services(application_));
     api->add_page(std::string{openapi_path},
                   {200, openapi_document(application_.name, application_.version,
                                          callable_services(application_))});

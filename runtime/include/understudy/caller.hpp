@@ -210,8 +210,8 @@ class caller {
   /// @param to the receiver.
   /// @param fill a function `fill(Request::Builder)` that writes the request, or a
   /// `Request::Reader` to copy.
-  /// @param options the options of the call. For a plain actor, only the timeout applies, and
-  ///   for a singleton also `traceparent`.
+  /// @param options the options of the call. For a plain actor, only `timeout` and `traceparent`
+  ///   apply.
   template <class Request, class T, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(const ref<T>& to, Fill fill,
                                                  const submit_options& options) {

@@ -47,7 +47,7 @@ struct client_options {
 /// A thread-safe `caller` that finds a live node by itself. The client owns one thread, which runs
 /// all callbacks. A callback must not block, and call_result::wait() throws in a callback.
 ///
-/// The client reaches public requests, public states, record-level handlers and singletons. Any
+/// The client reaches public requests, public states, record-level handlers and plain actors. Any
 /// other call is rejected. watch() does not wait for the cluster, so watch() throws only for an
 /// invalid key (std::invalid_argument) or for more than 256 watches (std::length_error). A watch
 /// that the cluster refuses reports the reason to client_options::on_error and stays stale. The

@@ -48,8 +48,8 @@ struct submit_options {
   /// caller, so a request to any other receiver is rejected with the reason `malformed`.
   std::optional<principal> on_behalf_of = {};
   /// The longest time that the call waits for its outcome, up to five minutes. 0 selects the
-  /// request timeout. A node never retries for longer than the request timeout, so there a longer
-  /// time extends only the wait for a late reply. A write that has timed out may still be executed.
+  /// request timeout, and a call with a longer time than five minutes is rejected. A write that has
+  /// timed out may still be executed.
   std::chrono::milliseconds timeout = {};
   /// The W3C trace context of the caller, such as
   /// "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01". The spans of the call become part
@@ -66,11 +66,10 @@ namespace detail {
 /// @internal The longest submit_options::timeout, and the longest wait of an HTTP request.
 inline constexpr std::chrono::seconds call_timeout_max{300};
 
-/// @internal Returns the submit_options::timeout `own` if it is set and shorter than `usual`, and
-///   otherwise `usual`.
-constexpr std::chrono::milliseconds shortened_timeout(std::chrono::milliseconds usual,
-                                                      std::chrono::milliseconds own) {
-  return own.count() > 0 && own < usual ? own : usual;
+/// @internal Returns the submit_options::timeout `own` if it is set, and otherwise `usual`.
+constexpr std::chrono::milliseconds timeout_or(std::chrono::milliseconds own,
+                                               std::chrono::milliseconds usual) {
+  return own.count() > 0 ? own : usual;
 }
 
 }  // namespace detail

@@ -6,6 +6,7 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
                                            kj::TimePoint deadline,
                                            std::function<void()> on_accepted) {
   on_accepted_ = std::move(on_accepted);
+  deadline_ = deadline;
   const auto timeout = timeout_of(call_, access);
   const auto timed_out = [this, timeout] {
     return abandon(message::Reason::TIMED_OUT, "request timed out after " +
@@ -98,10 +99,8 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
           routed->request.headers["Understudy-Retry-Age"] =
               std::to_string((now - sent_at_) / kj::MILLISECONDS + 1);
         resend_ = routed->resend;
-        // The first attempt does not wait for a late reply, so that other calls can start. A later
-        // attempt must end before its node looks like a node that has failed.
         routed->request.headers["Prefer"] =
-            "wait=" + std::to_string(on_accepted_ ? 0 : timeout * 3 / 4 / kj::SECONDS);
+            "wait=" + std::to_string(seconds_to_wait(*routed, timeout));
         auto answered = pool.send(at_, std::move(routed->request))
                             .then([this, &pool](http_response head) {
                               return pool.read_body(at_, std::move(head));
@@ -113,6 +112,20 @@ kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Durat
         if (resend_ == resend_rule::never) return answered;
         return pool.timer().timeoutAfter(timeout, kj::mv(answered));
       });
+}
+
+/// Returns the value for the header `Prefer: wait=N` of the next attempt.
+std::int64_t call_runner::seconds_to_wait(const routed_call& routed,
+                                          kj::Duration attempt_timeout) const {
+  // No further attempt can follow, so the node must not give up before this client does.
+  if (routed.resend == resend_rule::never &&
+      (routed.is_for_plain_actor || call_.options.timeout.count() > 0))
+    return (deadline_ - kj::systemPreciseMonotonicClock().now()) / kj::SECONDS + 1;
+  // The first attempt does not wait for a late reply, so that other calls can start. A later
+  // attempt must end before its node looks like a node that has failed.
+  return on_accepted_ ? 0
+                      : std::min<std::int64_t>(attempt_timeout * 3 / 4 / kj::SECONDS,
+                                               detail::call_timeout_max.count());
 }
 
 // Every node passes on the rejections of one overloaded leader. If these counted as failures, the

@@ -14,7 +14,7 @@ namespace understudy::outside {
 /// Returns the time that `call` may take.
 inline std::chrono::milliseconds timeout_of(const encoded_call& call,
                                             const cluster_access& access) {
-  return call.options.timeout.count() > 0 ? call.options.timeout : access.timeout;
+  return detail::timeout_or(call.options.timeout, access.timeout);
 }
 
 class call_runner {
@@ -34,6 +34,7 @@ class call_runner {
  private:
   kj::Promise<call_outcome> attempt_until_final(node_pool& pool, const cluster_access& access);
   kj::Promise<attempt_result> attempt_once(node_pool& pool, kj::Duration timeout);
+  std::int64_t seconds_to_wait(const routed_call& routed, kj::Duration attempt_timeout) const;
   attempt_result on_connection_error(const node_pool& pool, const kj::Exception& error);
   /// Steers the next attempt away from the node of an attempt that has ended for `reason`.
   void leave_node(node_pool& pool, message::Reason reason);
@@ -50,6 +51,7 @@ class call_runner {
   bool stays_at_node_ = false;   ///< True if the next attempt goes to the node of the last attempt.
   /// The start of the first attempt in doubt, or else of the latest attempt.
   kj::TimePoint sent_at_ = kj::origin<kj::TimePoint>();
+  kj::TimePoint deadline_ = kj::origin<kj::TimePoint>();
   unsigned failures_ = 0;
   unsigned lost_connections_ = 0;
   std::string last_error_;

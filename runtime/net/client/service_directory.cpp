@@ -73,7 +73,8 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
     const auto name = string_of(member_of(described, "name"));
     directory.services_[name] = {
         string_of(member_of(described, "replication")), strings_at(described, "requests"),
-        string_of(member_of(described, "class")), member_of(described, "any_node") == true};
+        string_of(member_of(described, "class")), member_of(described, "on_each_node") == true,
+        member_of(described, "any_node") == true};
     for (const auto& entity : array_at(described, "entities")) {
       directory.entities_[string_of(member_of(entity, "class"))] = {
           name, string_of(member_of(entity, "name")), member_of(entity, "public_state") == true,
@@ -90,13 +91,10 @@ std::optional<service_directory> service_directory::parse(std::string_view json)
 
 result<routed_call> service_directory::route(const encoded_call& call) const {
   const auto& [receiver_class, key] = call.to;
-  for (const auto& [name, entry] : services_) {
-    const auto& singleton_class = entry.singleton_class;
-    if (singleton_class.empty()) continue;
-    if (receiver_class != nullptr ? receiver_class != singleton_class : key != name) continue;
-    if (key.empty()) return route_to_service(name, call);
-    return failure{errc::invalid_input, detail::singleton_address_error(name, singleton_class)};
-  }
+  for (const auto& [name, entry] : services_)
+    if (!entry.actor_class.empty() &&
+        (receiver_class != nullptr ? receiver_class == entry.actor_class : key == name))
+      return route_to_actor(name, call);
   return receiver_class != nullptr ? route_to_entity(call) : route_to_service(key, call);
 }
 
@@ -123,14 +121,27 @@ result<routed_call> service_directory::route_to_service(const std::string& name,
                        call, found->second, false);
 }
 
+result<routed_call> service_directory::route_to_actor(const std::string& name,
+                                                      const encoded_call& call) const {
+  const auto& actor = services_.at(name);
+  if (call.to.receiver_class == nullptr || actor.is_on_each_node == call.to.key.empty())
+    return failure{errc::invalid_input,
+                   detail::actor_address_error(name, actor.actor_class, !actor.is_on_each_node)};
+  auto routed = route_to_service(name, call);
+  if (!routed) return routed;
+  routed->is_for_plain_actor = true;
+  if (actor.is_on_each_node) routed->request.query.emplace("node", call.to.key);
+  return routed;
+}
+
 result<routed_call> service_directory::route_to_entity(const encoded_call& call) const {
   const auto found = entities_.find(call.to.receiver_class);
   if (found == entities_.end())
     return failure{errc::not_found,
                    "the class " + detail::class_name(call.to.receiver_class) +
-                       " is not an entity type or a singleton of this cluster; a client outside "
-                       "the cluster cannot call other plain actors, and must use the same class "
-                       "name and namespace as the cluster's program"};
+                       " is not an entity type or a plain actor of this cluster; a client outside "
+                       "the cluster must use the same class name and namespace as the cluster's "
+                       "program"};
   const auto& entity = found->second;
   if (call.to.key.empty())
     return failure{errc::invalid_input, "the key of " + entity.name + " must not be empty"};

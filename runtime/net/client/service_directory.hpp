@@ -25,6 +25,7 @@ struct routed_call {
   /// True if the request has the same guarantees at every node, wherever the client's earlier
   /// requests went.
   bool suits_any_node = false;
+  bool is_for_plain_actor = false;
 };
 
 /// A call_request whose body has been converted to JSON.
@@ -56,8 +57,9 @@ class service_directory {
   struct service_entry {
     std::string replication;
     std::set<std::string> requests;
-    std::string singleton_class;  ///< The mangled class name. Empty for a service.
-    bool suits_any_node;          ///< Applies to the requests with the default levels.
+    std::string actor_class;  ///< The mangled class name of a plain actor. Empty for a service.
+    bool is_on_each_node;
+    bool suits_any_node;  ///< Applies to the requests with the default levels.
   };
   struct entity_entry {
     std::string service;
@@ -70,6 +72,7 @@ class service_directory {
   static result<routed_call> apply_options(http_request request, const encoded_call& call,
                                            const service_entry& service, bool cannot_write);
   result<routed_call> route_to_service(const std::string& name, const encoded_call& call) const;
+  result<routed_call> route_to_actor(const std::string& name, const encoded_call& call) const;
   result<routed_call> route_to_entity(const encoded_call& call) const;
 
   std::vector<node_address> nodes_;

@@ -10,7 +10,6 @@
 #include "actors/cluster/move_steps.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/replica_interface.hpp"
-#include "actors/singleton/keys.hpp"
 #include "actors/singleton/lease.hpp"
 #include "actors/singleton/singleton.hpp"
 #include "runtime/simulation/gtest.hpp"
@@ -434,8 +433,8 @@ class leased_cluster {
 
   /// Returns true if the singleton replies to a client on `node`.
   bool replies_at(const std::string& node) {
-    simulated_client client{cluster.node(node), "clock", 0, singletons::proxy_key("clock")};
-    const auto call = client.call<counter::Add, counter::Total>([](auto) {});
+    const auto call =
+        cluster.client_at(node).call<counter::Add>(ref<instance_history::epoch_clock>{});
     return cluster.advance_until([&] { return call.completed(); }, 10s) && call.done();
   }
 

@@ -30,17 +30,6 @@ TEST(SingletonRequests, ReachTheInstanceFromEveryNode) {
   EXPECT_EQ(cluster.check_outcomes(), "");
 }
 
-TEST(SingletonRequests, RejectionByInstanceReachesCaller) {
-  ticket_cluster cluster{{.seed = test_seed()}};
-  ASSERT_TRUE(cluster.settles());
-  auto rejected_call = cluster.client_at("a").call<Decline, Ticket>([](auto) {});
-  auto unknown_type = cluster.client_at("a").call<Ticket, Ticket>([](auto) {});
-  cluster.sim().run_for(100ms);
-  EXPECT_EQ(rejected_call.outcome(), outcome_kind::rejected);
-  EXPECT_EQ(rejected_call.error_message(), "refused on purpose");
-  EXPECT_EQ(unknown_type.outcome(), outcome_kind::rejected);
-}
-
 TEST(SingletonRequests, WaitForFirstInstance) {
   ticket_cluster cluster{{.seed = test_seed()}};
   timeline_on_failure failure_timeline{cluster.sim()};
@@ -104,7 +93,7 @@ TEST(SingletonRequests, AreRejectedIfNoInstanceStartsBeforeTimeout) {
 TEST(SingletonRequests, AreRejectedImmediatelyAboveLimit) {
   ticket_cluster cluster{{.seed = test_seed(), .requests_max = 3}};
   timeline_on_failure failure_timeline{cluster.sim()};
-  cluster.sim().run_for(10ms);  // The client's session is open, but no instance runs yet.
+  cluster.sim().run_for(10ms);  // No instance runs yet.
   for (int i = 0; i < 5; ++i) (void)cluster.take_ticket("a");
   cluster.sim().run_for(50ms);
   EXPECT_EQ(cluster.count(outcome_kind::rejected), 2u);

@@ -115,7 +115,7 @@ TEST(Singleton, CrashedInstanceRestartsOnSameNodeInSameEpoch) {
   timeline_on_failure failure_timeline{cluster.sim()};
   ASSERT_TRUE(cluster.settles());
   const auto first = cluster.current_instance();
-  auto crash = cluster.client_at("b").call<Crash, Ticket>([](auto) {});
+  auto crash = cluster.crash_instance("b");
   ASSERT_TRUE(cluster.settles());
   EXPECT_EQ(cluster.current_instance().node, first.node);
   EXPECT_EQ(cluster.current_instance().epoch, first.epoch);
@@ -134,7 +134,7 @@ TEST(Singleton, CrashLoopCausesFailoverAndCooldown) {
   ASSERT_TRUE(cluster.settles());
   const auto first = cluster.current_instance();
   cluster.log().failing_starts = 5;
-  (void)cluster.client_at("b").call<Crash, Ticket>([](auto) {});
+  (void)cluster.crash_instance("b");
   ASSERT_TRUE(cluster.settles("", 30s));
   EXPECT_NE(cluster.current_instance().node, first.node);
   EXPECT_EQ(cluster.current_instance().reason, start_reason::failover)

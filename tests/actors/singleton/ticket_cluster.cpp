@@ -1,9 +1,11 @@
 #include "tests/actors/singleton/ticket_cluster.hpp"
 
 #include "actors/active_passive/roles.hpp"
+#include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/service_client.hpp"
-#include "actors/singleton/keys.hpp"
 #include "actors/singleton/singleton.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/supervision/supervisor.hpp"
 
 #include <caf/send.hpp>
 
@@ -20,7 +22,7 @@ using namespace std::chrono_literals;
 /// A ticket desk that records its instances and their executions.
 class recording_desk : public actor {
  public:
-  using requests = list<Take, TakeLater, Decline, Crash>;
+  using requests = list<Take, TakeLater, Crash>;
 
   explicit recording_desk(std::shared_ptr<desk_log> log) : log_(std::move(log)) {}
   ~recording_desk() override {
@@ -48,8 +50,7 @@ class recording_desk : public actor {
             response.reply([&](Ticket::Builder ticket) { issue(request, ticket); });
           });
   }
-  void on(Decline::Reader) { throw rejected{"refused on purpose"}; }
-  void on(Crash::Reader) { throw std::runtime_error{"crashed on purpose"}; }
+  void on(Crash::Reader, Ticket::Builder) { throw std::runtime_error{"crashed on purpose"}; }
 
  private:
   void issue(std::uint64_t request, Ticket::Builder ticket) {
@@ -84,7 +85,18 @@ node_program make_node_program(const singleton_config& settings,
                                const std::shared_ptr<desk_log>& log) {
   const auto definition = on_one_node<recording_desk>("tickets", log);
   return [definition, settings](caf::actor_system& system, const node_ptr& node) {
-    return spawn_singleton(system, node, definition, settings);
+    node->entity_host = std::make_shared<entities::entity_host>(
+        entities::entity_host::settings{.services = {}, .actors = {*definition.receiver}});
+    supervisor_spec spec;
+    spec.name = "node";
+    spec.children = {
+        {"proxy",
+         [=](auto& in) {
+           return spawn_actor_proxy(in, node, {{"tickets", settings}});
+         }},
+        {"tickets", [=](auto& in) { return spawn_singleton(in, node, definition, settings); }}};
+    spec.children.back().drain_timeout = settings.drain_timeout + 4s;
+    return spawn_supervisor(system, node, std::move(spec)).root;
   };
 }
 
@@ -164,26 +176,29 @@ void ticket_cluster::request_handover() {
 
 simulated_client& ticket_cluster::client_at(const std::string& node) {
   auto& client = clients_[node];
-  if (!client)
-    client = std::make_unique<simulated_client>(sim_.node(node), "tickets", 0,
-                                                singletons::proxy_key("tickets"));
+  if (!client) client = std::make_unique<simulated_client>(sim_.node(node), "tickets", 0);
   return *client;
+}
+
+call_result<Ticket> ticket_cluster::crash_instance(const std::string& node) {
+  return client_at(node).call<Crash>(ref<recording_desk>{});
 }
 
 call_result<Ticket> ticket_cluster::take_ticket(const std::string& node) {
   const auto request = requests_.size();
-  requests_.push_back(client_at(node).call<Take, Ticket>(
-      [&](Take::Builder take_ticket) { take_ticket.setRequest(request); }));
+  requests_.push_back(client_at(node).call<Take>(
+      ref<recording_desk>{}, [&](Take::Builder take_ticket) { take_ticket.setRequest(request); }));
   return requests_.back();
 }
 
 call_result<Ticket> ticket_cluster::take_ticket_later(const std::string& node,
                                                       std::chrono::milliseconds after) {
   const auto request = requests_.size();
-  requests_.push_back(client_at(node).call<TakeLater, Ticket>([&](TakeLater::Builder take_ticket) {
-    take_ticket.setRequest(request);
-    take_ticket.setAfterMillis(static_cast<std::uint32_t>(after.count()));
-  }));
+  requests_.push_back(
+      client_at(node).call<TakeLater>(ref<recording_desk>{}, [&](TakeLater::Builder take_ticket) {
+        take_ticket.setRequest(request);
+        take_ticket.setAfterMillis(static_cast<std::uint32_t>(after.count()));
+      }));
   return requests_.back();
 }
 

@@ -84,7 +84,8 @@ class ticket_cluster {
   [[nodiscard]] bool instance_node(const std::string& node, duration limit);
 
   void request_handover();
-  simulated_client& client_at(const std::string& node);
+  /// Sends a request through `node` that crashes the instance.
+  call_result<Ticket> crash_instance(const std::string& node);
   /// Requests a ticket through `node`. The request's id is the request's index in `requests()`.
   call_result<Ticket> take_ticket(const std::string& node);
   call_result<Ticket> take_ticket_later(const std::string& node, std::chrono::milliseconds after);
@@ -98,6 +99,7 @@ class ticket_cluster {
   std::size_t count(outcome_kind kind) const;
 
  private:
+  simulated_client& client_at(const std::string& node);
   void load_from(const std::string& node, duration interval);
 
   std::shared_ptr<desk_log> log_;

@@ -1,0 +1,48 @@
+#include "actors/client/calls/actor_request.hpp"
+
+#include "runtime/caf/post.hpp"
+
+#include <utility>
+
+#include "messages/entity.capnp.h"
+
+namespace understudy {
+
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, std::uint64_t type,
+                             std::shared_ptr<capnp::MessageBuilder> body)
+    : proxy_(std::move(proxy)),
+      attempt_(attempt),
+      type_(type),
+      body_(body->getRoot<capnp::AnyPointer>().asReader()) {
+  owner_ = std::move(body);
+}
+
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, frame received)
+    : proxy_(std::move(proxy)), attempt_(attempt) {
+  auto opened = std::make_shared<opened_frame>(std::move(received));
+  const auto request = opened->body<message::ActorRequest>();
+  type_ = request.getType();
+  body_ = request.getBody();
+  owner_ = std::move(opened);
+}
+
+actor_request::~actor_request() {
+  if (phase_ == phase::unread) finish(std::nullopt);
+  if (phase_ == phase::started)
+    finish(call_outcome{outcome_kind::unknown, message::Reason::NONE,
+                        "the actor has dropped the request without replying"});
+}
+
+capnp::AnyPointer::Reader actor_request::start(std::function<void()> on_end) {
+  on_end_ = std::move(on_end);
+  phase_.store(phase::started, std::memory_order_relaxed);
+  return body_;
+}
+
+void actor_request::finish(attempt_outcome&& outcome) {
+  if (phase_.exchange(phase::ended) == phase::ended) return;
+  post(std::exchange(proxy_, nullptr), request_ended{attempt_, std::move(outcome)});
+  if (on_end_) on_end_();
+}
+
+}  // namespace understudy

@@ -36,6 +36,29 @@ struct FailoverHeartbeat {
   lastActiveEpoch @6 :UInt64;    # The epoch in which lastActiveNode was active.
   lastActiveGraceful @7 :Bool;
   # True if lastActiveNode gave up the active role voluntarily, not because of a failure.
+  nonce @8 :UInt64;        # A random number that changes when the sender restarts.
+  heardNonces @9 :List(UInt64);
+  # The nonces of the peers that the sender has heard recently. Only `guard` fills the list.
+  reluctant @10 :Bool;
+  # True if the sender should become active only for lack of another node: it is backing off after
+  # a failure, would have to fence a peer first, or would get no lease.
+  cannotGrant @11 :Bool;   # True if the sender cannot grant the lease to a new holder.
+  hearsActive @12 :Bool;   # True if the sender receives the heartbeats of an active peer.
+  candidacy @13 :UInt64;   # If not 0, the sender asks for a TakeoverConsent with this number.
+  stopped @14 :Bool;       # True in the last heartbeat of a process that holds no address.
+  stoppedPeers @15 :List(StoppedPeer);    # The peers that the active node knows to be stopped.
+  hookRuns @16 :UInt64;    # How many runs of the hook `active` have ended on the sender.
+  hookPending @17 :Bool;   # True if that hook runs on the sender, or is about to run.
+
+  struct StoppedPeer {
+    node @0 :UInt64;
+    agoMicros @1 :UInt64;  # The time since the node was fenced or shut down.
+  }
+}
+
+struct TakeoverConsent {
+  # Tells a candidate that the sender is neither active nor a candidate, and so need not be fenced.
+  candidacy @0 :UInt64;    # Echoes the candidate's heartbeat.
 }
 
 struct HandoverRequest {   # Sent by a preferred passive node to ask the active node for a handover.
@@ -65,6 +88,7 @@ struct LeaseReply {
   # with.
   since @5 :UInt64;
   # If the lease is granted: the assignment version that made the sender a granter.
+  writing @6 :Bool;        # If the lease is denied: true if the sender is still writing a grant.
 }
 
 struct PromiseQuery {      # Asks a granter for its durable grant, in order to merge the grant.

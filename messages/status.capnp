@@ -247,6 +247,9 @@ struct ServiceStatus {
   outdated @38 :Bool;
   # With several writers, true if the replica has been out of touch, and starts no task, timer or
   # effect until it has caught up.
+  obstacle @39 :Text;
+  # Virtual IP groups: why this node could not take over or, if it is active, does not serve yet.
+  obstacleAdvice @40 :Text $Json.name("obstacle_advice");  # What the operator can do about it.
 
   struct Member {
     name @0 :Text;

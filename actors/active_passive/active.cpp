@@ -31,6 +31,9 @@ class active_actor final : public role_base {
     set_active_since(started_at_);
     view().damper.record_activation(started_at_);
     view().last_active_period.reset();
+    view().has_met_group = true;
+    view().connected_at.reset();
+    view().fence_error.clear();
     if (group().safety == safety::lease) {
       tally_ = make_lease_tally();
       held_until_ = handoff().held_until;
@@ -74,11 +77,23 @@ class active_actor final : public role_base {
     });
   }
 
-  /// Returns true if a health check or the link has failed on this node, in which case stepping
-  /// down is not graceful.
+  bool workload_keeps_failing() {
+    const auto& workload = view().local.workload;
+    return workload.epoch == epoch() && workload.state == workload_state::keeps_failing;
+  }
+
+  /// Ends the role once the release of the addresses has completed with the result `released`.
+  void finish(role next, const std::string& reason, const status& released) {
+    view().release_failed = !released;
+    if (workload_keeps_failing()) view().backoff.record_failure(now());
+    transition_to(next, reason);
+  }
+
+  /// Returns true if a health check, the link or the workload has failed on this node, in which
+  /// case stepping down is not graceful.
   bool has_local_fault() {
     const auto& local = view().local;
-    return !local.health_error.empty() || !local.link_error.empty();
+    return !local.health_error.empty() || !local.link_error.empty() || workload_keeps_failing();
   }
 
   /// Releases the virtual IPs and then transitions to `next`. Notifies the peers immediately, so
@@ -105,8 +120,8 @@ class active_actor final : public role_base {
               report_overlap(node, peer);
           if (!successor_.is_none()) view().last_active_period.reset();
           if (next == role::ineligible || !view().local.selection.selected)
-            broadcast_heartbeat(true);
-          transition_to(next, reason);
+            broadcast_heartbeat(farewell::leaving);
+          finish(next, reason, released);
         });
   }
 
@@ -148,7 +163,7 @@ class active_actor final : public role_base {
         handover.setGraceful(!has_local_fault());
       });
     };
-    if (tally_ || group().release_before_handover) {
+    if (tally_ || group().fence || group().release_before_handover) {
       // Release the addresses before the handover, so that two nodes never hold the addresses at
       // once.
       draining_ = true;
@@ -159,8 +174,8 @@ class active_actor final : public role_base {
           send_handover(true);
         }
         view().last_active_period.reset();
-        if (next == role::ineligible) broadcast_heartbeat(true);
-        transition_to(next, reason);
+        if (next == role::ineligible) broadcast_heartbeat(farewell::leaving);
+        finish(next, reason, released);
       });
       return;
     }
@@ -175,10 +190,12 @@ class active_actor final : public role_base {
     });
   }
 
+  bool is_stepping_down() const { return is_ending() || draining_ || !successor_.is_none(); }
+
   /// Hands over to the highest-ranked eligible peer. If no peer is eligible, only releases the
   /// addresses.
   void step_down_gracefully(role next, const std::string& reason) {
-    if (is_ending() || draining_ || !successor_.is_none()) return;
+    if (is_stepping_down()) return;
     const auto successor = best_successor();
     if (successor.is_none()) return release_and_step_down(next, reason, true);
     hand_over_to(successor, next, reason);
@@ -192,7 +209,8 @@ class active_actor final : public role_base {
   void on_handover_request(const understudy::sender& from) {
     if (step_down_if_expired() || !successor_.is_none() || !node().has_node(from.node)) return;
     const auto& peer = view().peers[from.node];
-    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= group().priority ||
+    if (peer.role != message::FailoverRole::PASSIVE || peer.priority <= priority() ||
+        peer.is_reluctant ||
         node().links->cut_links(from.node) > node().links->cut_links(node().id))
       return;
     hand_over_to(from.node, role::passive, node().name_of(from.node) + " is preferred");
@@ -200,7 +218,7 @@ class active_actor final : public role_base {
 
   /// Returns true if `peer` is active and has a higher-ranked claim than this node.
   bool is_outranked_by(node_id from, const tracked_peer& peer) {
-    const rules::claim own_claim{epoch(), group().priority, node().id};
+    const rules::claim own_claim{epoch(), priority(), node().id};
     return peer.is_active() && rules::outranks({peer.epoch, peer.priority, from}, own_claim);
   }
 
@@ -248,16 +266,36 @@ class active_actor final : public role_base {
   void on_tick(duration) override {
     if (draining_ ? now() >= held_until_ : step_down_if_expired()) return;
     tally_ ? request_lease(*tally_) : extend_hold(heartbeat_hold_deadline());
+    report_abandoned_hooks();
     hand_over_if_cut_off();
+    give_way_if_failing();
+  }
+
+  void give_way_if_failing() {
+    if (is_stepping_down() || !workload_keeps_failing()) return;
+    if (const auto next = best_successor(true); !next.is_none())
+      hand_over_to(next, role::passive, view().local.workload.error);
+  }
+
+  void on_peer_ran_hook(node_id peer) override { post(group().listener, peer_ran_hook{peer}); }
+
+  /// A peer that fell silent with a pending hook cannot report the end of that hook. Once the peer
+  /// has lost its lease, it ends the running hook, and at most one more has been started.
+  void report_abandoned_hooks() {
+    if (timing().hook_timeout == duration{0}) return;
+    const auto wait = timing().lease + timing().heartbeat_timeout() + timing().hook_timeout * 2;
+    for (auto& [id, peer] : view().peers)
+      if (!peer.was_heard_within(wait, now()) && std::exchange(peer.is_hook_pending, false))
+        on_peer_ran_hook(id);
   }
 
   /// Only a node that all others reach can serve all requests (link_table.hpp).
   void hand_over_if_cut_off() {
     const auto& links = *node().links;
     if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;
-    if (const auto next = best_successor();
-        !next.is_none() && links.cut_links(next) < links.cut_links(node().id))
-      step_down_gracefully(role::passive, node().name + " cannot reach all other nodes");
+    if (const auto next = best_successor(true); !is_stepping_down() && !next.is_none() &&
+                                                links.cut_links(next) < links.cut_links(node().id))
+      hand_over_to(next, role::passive, node().name + " cannot reach all other nodes");
   }
 
   void on_renewal_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {

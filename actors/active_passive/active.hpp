@@ -11,6 +11,9 @@
 /// removes the addresses, enforces the deadline independently. This actor also checks the deadline
 /// before handling a message.
 ///
+/// If the node's workload keeps failing (workload_changed), the role hands over as soon as a peer
+/// could take over and is not reluctant. Until then, the node stays active.
+///
 /// If two nodes are active, one steps down. The higher epoch wins, then the higher priority, then
 /// the lower node id. The remaining node then announces the addresses again, because neighbors may
 /// have cached the wrong MAC address. The role releases the addresses before the next role starts.

@@ -187,6 +187,8 @@ caf::actor spawn_leader_address(caf::actor_system& system, const node_ptr& node,
   auto group = std::make_shared<active_passive::group>(
       active_passive::make_group(leader_address_name(service), config));
   group->timing.announce_interval = config.announce_interval;
+  if (!config.uses_lease) group->timing.startup_listen = config.startup_listen;
+  group->reports_obstacles = true;
   group->selector_name = "the leader of " + service;
   group->release_before_handover = true;
   group->vip = vip;

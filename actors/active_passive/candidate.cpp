@@ -1,5 +1,7 @@
 #include "actors/active_passive/candidate.hpp"
 
+#include "runtime/mutants.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -15,13 +17,18 @@ class candidate_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
-    started_at_ = now();
+    started_at_ = progress_at_ = now();
     auto& newest = view().highest_epoch;
     newest = std::max({newest.next(), handoff().epoch, lowest_epoch()});
     set_epoch(newest);
     if (group().safety == safety::lease) tally_ = make_lease_tally();
+    unaccounted_ = takeover().unaccounted_rivals(handoff().handed_over);
+    std::ranges::stable_partition(unaccounted_,
+                                  [this](node_id each) { return each == handoff().previous; });
+    if (!unaccounted_.empty()) ask_for_consent(candidacy_number_ = node().ports.random->next() | 1);
     dispatch_table table{
         {on<message::LeaseReply>(std::bind_front(&candidate_actor::on_lease_reply, this)),
+         on<message::TakeoverConsent>(std::bind_front(&candidate_actor::on_consent, this)),
          // The active node may choose a candidate as the successor. Defer the Handover to the next
          // role, because this candidacy may be about to fail.
          on_frame<message::Handover>([this](const frame& f, const understudy::sender&) {
@@ -29,7 +36,7 @@ class candidate_actor final : public role_base {
          })}};
     auto behavior = serve_role(std::move(table));
     check_eligibility();
-    if (!tally_ && !is_ending()) fence_previous_active();
+    advance();
     return behavior;
   }
 
@@ -67,22 +74,62 @@ class candidate_actor final : public role_base {
     transition_to(role::active, transition_reason(), next);
   }
 
-  void fence_previous_active() {
-    if (std::exchange(fencing_, true)) return;
-    if (!group().fence || handoff().handed_over || handoff().previous.is_none())
-      return become_active();
-    const auto& victim = node().name_of(handoff().previous);
-    log_event(node().name + " is fencing " + victim + ", epoch " + to_string(epoch()));
-    group().fence({group().name, victim, epoch(), transition_reason()}, handle(),
-                  [this, victim](bool succeeded, const std::string& reason) {
-                    if (is_ending()) return;
-                    if (!succeeded)
-                      return abandon_candidacy("fencing " + victim + " failed: " + reason);
-                    // Fencing may have outlasted the lease.
-                    if (tally_ && tally_->held_until() <= now())
-                      return abandon_candidacy("the lease ended while fencing " + victim);
-                    become_active();
-                  });
+  /// Returns true if at least half of the lease remains, so that the active role can renew it in
+  /// time. After a granter's slow write, the lease may have expired before the grant arrives.
+  bool has_fresh_lease() {
+    if (mutant(bug::expired_grant_used)) return tally_->held_until() != time_point{};
+    return tally_->held_until() - now() >= rules::hold_time(timing().lease, timing().drift_ppm) / 2;
+  }
+
+  /// Takes the next step, if any is possible: fences a peer, or becomes active.
+  void advance() {
+    if (is_ending() || fencing_ || (tally_ && !has_fresh_lease())) return;
+    std::erase_if(unaccounted_,
+                  [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
+    if (unaccounted_.empty()) return become_active();
+    for (const auto each : unaccounted_)
+      if (will_not_consent(each)) return fence(each);
+  }
+
+  /// A peer that still sends heartbeats gets time to consent, and so does any peer in a handover.
+  bool will_not_consent(node_id id) {
+    const auto& peer = view().peers[id];
+    const bool has_died = peer.left_at && peer.role == message::FailoverRole::ACTIVE;
+    if (!handoff().handed_over && (has_died || takeover().is_silent(id))) return true;
+    return now() - std::max(started_at_, rival_campaigned_at_) >= timing().heartbeat_timeout() * 2;
+  }
+
+  void fence(node_id victim) {
+    fencing_ = true;
+    const auto name = node().name_of(victim);
+    log_event(node().name + " is fencing " + name + ", epoch " + to_string(epoch()));
+    group().fence(
+        {group().name, name, epoch(), transition_reason()}, handle(),
+        [this, victim, name, began_at = now()](bool succeeded, const std::string& reason) {
+          if (is_ending()) return;
+          if (succeeded) return on_fenced(victim, began_at);
+          abandon_candidacy(view().fence_error = "fencing " + name + " failed: " + reason);
+        });
+  }
+
+  void on_fenced(node_id victim, time_point began_at) {
+    fencing_ = false;
+    progress_at_ = now();
+    view().fence_error.clear();
+    std::erase(unaccounted_, victim);
+    // A victim that was heard meanwhile may be running again.
+    if (auto& peer = view().peers[victim]; peer.last_contact < began_at) peer.stopped_at = began_at;
+    advance();
+  }
+
+  void on_consent(message::TakeoverConsent::Reader consent, const understudy::sender& from) {
+    if (consent.getCandidacy() == candidacy_number_ && std::erase(unaccounted_, from.node) > 0)
+      advance();
+  }
+
+  void on_lease_granted() {
+    if (has_fresh_lease()) return advance();
+    if (!std::exchange(has_renewed_early_, true)) request_lease(*tally_);
   }
 
   void on_lease_reply(message::LeaseReply::Reader reply, const understudy::sender& from) {
@@ -90,9 +137,11 @@ class candidate_actor final : public role_base {
     if (reply.getGranted()) {
       if (from.epoch == epoch() &&
           tally_->record_grant(reply.getRound(), from.node, reply.getSince()))
-        fence_previous_active();
+        on_lease_granted();
       return;
     }
+    // Giving up would not help against a slow disk, because the next epoch needs another write.
+    if (reply.getWriting()) progress_at_ = now();
     if (reply.getLeaseMicros() != 0)
       return abandon_candidacy(node().name_of(from.node) + " has a shorter lease configured");
     if (const understudy::epoch granted_epoch{reply.getGrantedEpoch()}; granted_epoch > epoch()) {
@@ -104,22 +153,40 @@ class candidate_actor final : public role_base {
   void on_tick(duration lateness) override {
     const auto campaign_timeout = timing().lease * 2 + timing().heartbeat_timeout() * 2;
     if (lateness > duration{0}) return abandon_candidacy("the process was paused");
-    if (!fencing_ && now() - started_at_ > campaign_timeout)
+    if (!fencing_ && tally_ && !has_fresh_lease() && now() - progress_at_ > campaign_timeout)
       return abandon_candidacy("no majority granted the lease");
+    has_renewed_early_ = false;
     if (tally_) request_lease(*tally_);
+    if (now() > started_at_) advance();
   }
 
   void on_conditions_changed() override { check_eligibility(); }
   void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
 
   void on_heartbeat(node_id from, const tracked_peer& peer) override {
-    if (!peer.is_active()) return;
+    if (peer.role == message::FailoverRole::CANDIDATE && peer.hears_this_node)
+      rival_campaigned_at_ = now();
+    // Two candidates would wait for each other's consent.
+    if (peer.role == message::FailoverRole::CANDIDATE && !peer.left_at && !tally_ &&
+        std::ranges::count(unaccounted_, from) > 0 &&
+        rules::rank(own_contender(), {{peer.priority, from, peer.is_reluctant}}) == 1)
+      return abandon_candidacy(node().name_of(from) + " is a higher-ranked candidate");
+    if (!peer.is_active()) return advance();
     // During a handover, the previous node is still active in the older epoch.
     if (handoff().handed_over && peer.epoch < epoch()) return;
     abandon_candidacy(node().name_of(from) + " is active");
   }
 
   time_point started_at_{};
+  /// The last time at which a granter was writing or a fence ended. The campaign's timeout counts
+  /// from this time.
+  time_point progress_at_{};
+  /// The peers that may be active, because they have neither consented nor been stopped.
+  std::vector<node_id> unaccounted_;
+  /// The last heartbeat of another candidate, which consents only after it has given up.
+  time_point rival_campaigned_at_{};
+  std::uint64_t candidacy_number_ = 0;
+  bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
   bool fencing_ = false;

@@ -13,6 +13,7 @@ bool outranks(const claim& lhs, const claim& rhs) {
 std::size_t rank(const contender& own, const std::vector<contender>& others) {
   return static_cast<std::size_t>(
       std::count_if(others.begin(), others.end(), [&own](const contender& other) {
+        if (other.is_reluctant != own.is_reluctant) return own.is_reluctant;
         if (other.priority != own.priority) return other.priority > own.priority;
         return other.node < own.node;
       }));
@@ -38,6 +39,12 @@ void flap_damper::record_activation(time_point now) {
 bool flap_damper::is_damped(time_point now) const {
   return activations_max_ > 0 && activations_.size() >= activations_max_ &&
          now - activations_.front() < window_;
+}
+
+void give_way_backoff::record_failure(time_point now) {
+  const bool is_repeated = ends_at_ && now - *ends_at_ < first_ * factor_max;
+  factor_ = is_repeated ? std::min(factor_ * 2, factor_max) : 1;
+  ends_at_ = now + first_ * factor_;
 }
 
 }  // namespace understudy::active_passive::rules

@@ -32,9 +32,10 @@ bool outranks(const claim& lhs, const claim& rhs);
 struct contender {
   unsigned priority = 0;
   node_id node;
+  bool is_reluctant = false;  ///< True if the node should be active only for lack of another.
 };
-/// Returns the number of `others` that precede `own` in the takeover order (higher priority first,
-/// then lower node id).
+/// Returns the number of `others` that precede `own` in the takeover order (reluctant nodes last,
+/// otherwise higher priority first, then lower node id).
 std::size_t rank(const contender& own, const std::vector<contender>& others);
 
 struct takeover_timing {
@@ -86,6 +87,25 @@ class flap_damper {
   unsigned activations_max_;
   duration window_;
   std::deque<time_point> activations_;  ///< The times of the last `activations_max_` activations.
+};
+
+/// The backoff of a node that has left the active role while its workload kept failing.
+///
+/// If the workload fails on every node, for example because a provider's API is down, giving way
+/// does not help. So a node that is backing off does not preempt, and no node gives way to it. It
+/// still takes over if no node is active. The backoff doubles with each repetition.
+class give_way_backoff {
+ public:
+  explicit give_way_backoff(duration first) : first_(first) {}
+  void record_failure(time_point now);
+  bool is_backing_off(time_point now) const { return ends_at_ && now < *ends_at_; }
+
+ private:
+  static constexpr int factor_max = 32;
+
+  duration first_;
+  int factor_ = 1;
+  std::optional<time_point> ends_at_;
 };
 
 }  // namespace understudy::active_passive::rules

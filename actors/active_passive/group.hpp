@@ -34,16 +34,29 @@ struct group_timing {
   duration lease = std::chrono::milliseconds{100};
   /// The assumed maximum drift of any clock, in parts per million.
   std::int64_t drift_ppm = 10'000;
+  /// How long a node must outrank the active node without interruption before it preempts.
   duration preempt_delay = std::chrono::seconds{1};
   duration announce_interval = std::chrono::seconds{60};
   duration flap_window = std::chrono::seconds{60};
   unsigned flap_max = 5;
+  /// How long a node listens after its start, or after its link has come up, before it takes over.
+  /// The wait ends early once the node hears the active node or all peers.
+  duration startup_listen{0};
+  /// The first backoff of a node whose workload kept failing (rules::give_way_backoff).
+  duration give_way_backoff = std::chrono::seconds{10};
+  /// The interval at which the lease file is rewritten, to notice a bad disk before a takeover
+  /// needs it. 0 disables these writes.
+  duration disk_probe_interval{0};
+  /// A write of the lease file that takes longer counts as failing.
+  duration write_time_max = std::chrono::seconds{10};
+  /// How long the hook `active` may run on any node. 0 if the group has no such hook.
+  duration hook_timeout{0};
 
   duration heartbeat_timeout() const { return heartbeat * missed_heartbeats; }
 };
 
-/// A request to fence the previously active node, for example by powering the host off. A candidate
-/// issues the request before taking the virtual IPs, unless the previous node handed over.
+/// A request to fence a node that may be active, for example by powering the host off. A candidate
+/// issues the request before taking the virtual IPs (takeover_rules.hpp).
 struct fence_request {
   std::string group;
   std::string victim;       ///< The name of the node to fence.
@@ -78,9 +91,16 @@ struct group {
   active_passive::safety safety = safety::heartbeat;
   group_timing timing;
   unsigned priority = 100;  ///< The takeover priority of this node, from 1 to 254.
+  /// If true, the node's priority in the current cluster view replaces `priority`.
+  bool follows_node_priority = false;
   /// If true, a passive node with a higher priority requests a handover from the active node.
   bool preempt = false;
-  bool witness = false;  ///< If true, this node grants leases but never becomes active.
+  bool witness = false;            ///< If true, this node grants leases but never becomes active.
+  std::vector<node_id> witnesses;  ///< The peers that never become active, and are never fenced.
+  /// If not empty, the node is ineligible for this reason until the first health_changed.
+  std::string pending_checks;
+  /// If true, the node's status says why the node could not take over.
+  bool reports_obstacles = false;
   /// The display name of a component outside the group that selects the active node, such as "the
   /// leader of kv". The component sends selection_changed to the role supervisor, and this node
   /// tries to become active only while selected. If the name is empty, the group elects the active
@@ -101,7 +121,7 @@ struct group {
   std::function<void(const status&)> on_acquire;
   /// The table in which the group publishes which peers are alive. May be null.
   std::shared_ptr<node_status_table> node_table;
-  caf::actor listener;  ///< The actor that receives role_changed on every role change. May be null.
+  caf::actor listener;  ///< The actor that receives role_changed and peer_ran_hook. May be null.
   /// The directory of the lease file, relative to the node's data directory.
   std::string directory;
   actor_key supervisor_key;

@@ -6,13 +6,18 @@
 
 namespace understudy::active_passive {
 
-std::string node_conditions::ineligible_reason() const {
-  if (stopping) return "the node is shutting down";
-  if (witness) return "the node is a witness";
-  if (!exclusion.empty()) return exclusion;
-  if (maintenance) return "the node is in maintenance";
-  if (!link_error.empty()) return link_error;
-  return health_error;
+obstacle node_conditions::ineligibility() const {
+  using kind = obstacle_kind;
+  if (stopping) return {kind::stopping, "the node is shutting down", "start the node again"};
+  if (witness) return {kind::witness, "the node is a witness"};
+  if (!exclusion.empty()) return {kind::excluded, exclusion};
+  if (checks_pending) return {kind::checks_pending, health_error, "wait a few seconds"};
+  if (maintenance)
+    return {kind::maintenance, "the node is in maintenance", "turn maintenance mode off"};
+  if (!link_error.empty()) return {kind::link, link_error, "repair the link"};
+  if (!health_error.empty())
+    return {kind::check, health_error, "repair the server that fails the check"};
+  return {};
 }
 
 void update_role_metrics(metrics& registry, const role_changed& change) {
@@ -34,6 +39,14 @@ void previous_active::merge(const previous_active& other) {
     graceful = graceful || other.graceful;
 }
 
+void group_tracker::adopt(const node_conditions& current, const group_timing& timing,
+                          time_point now) {
+  if (!local.link_error.empty() && current.link_error.empty() &&
+      timing.startup_listen > duration{0})
+    connected_at = now;
+  local = current;
+}
+
 node_id group_tracker::current_active(time_point now, duration timeout) const {
   std::optional<rules::claim> best;
   for (const auto& [node, peer] : peers) {
@@ -49,15 +62,15 @@ std::vector<rules::contender> group_tracker::contenders(time_point now, duration
   for (const auto& [node, peer] : peers) {
     const bool is_eligible = peer.role == message::FailoverRole::PASSIVE ||
                              peer.role == message::FailoverRole::CANDIDATE;
-    if (is_eligible && !peer.left_at && peer.last_contact && now - *peer.last_contact < timeout)
-      eligible.push_back({peer.priority, node});
+    if (is_eligible && !peer.left_at && peer.was_heard_within(timeout, now))
+      eligible.push_back({peer.priority, node, peer.is_reluctant});
   }
   return eligible;
 }
 
-std::string group_tracker::ineligible_reason() const {
-  const auto local_reason = local.ineligible_reason();
-  return local_reason.empty() ? address_conflict : local_reason;
+obstacle group_tracker::ineligibility() const {
+  if (auto found = local.ineligibility(); found || address_conflict.empty()) return found;
+  return {obstacle_kind::conflict, address_conflict, "remove the address there"};
 }
 
 bool group_tracker::is_member_mac(const hardware_address& mac) const {

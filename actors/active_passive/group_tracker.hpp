@@ -24,7 +24,24 @@ struct tracked_peer {
   /// The time at which the peer announced its shutdown or the peer's UDP port refused a datagram.
   std::optional<time_point> left_at;
   hardware_address mac_address{};
+  std::uint64_t nonce = 0;  ///< Identifies the peer's current start.
+  // What the peer's last heartbeat said. See FailoverHeartbeat.
+  bool is_reluctant = false;
+  bool can_grant = false;
+  bool hears_active = false;
+  bool hears_this_node = false;
+  bool is_hook_pending = false;
+  std::uint64_t hook_runs = 0;
+  /// True if the peer has heard this node at some time since both have started.
+  bool knows_this_node = false;
+  /// The epoch in which the peer has campaigned or was active, until the peer reports another role.
+  std::optional<understudy::epoch> open_claim;
+  /// When the peer was fenced or shut down. Reset when the peer is heard again.
+  std::optional<time_point> stopped_at;
 
+  bool was_heard_within(duration timeout, time_point now) const {
+    return last_contact && now - *last_contact < timeout;
+  }
   /// Returns true if the peer's last heartbeat stated the active role and the peer has not left.
   bool is_active() const { return role == message::FailoverRole::ACTIVE && !left_at; }
 };
@@ -38,6 +55,18 @@ struct active_period {
 };
 
 struct group_tracker {
+  std::uint64_t nonce = 0;  ///< A random number that identifies this start of the node.
+  time_point started_at{};
+  /// The node's start, or the time at which its link last came up. Reset when the listening that
+  /// follows these events has ended (group_timing::startup_listen).
+  std::optional<time_point> connected_at;
+  /// True once the node has heard an active node or all peers since its start, has been active, or
+  /// an operator has overruled the wait for that.
+  bool has_met_group = false;
+  /// Why fencing has failed. Cleared once a node is active.
+  std::string fence_error;
+  /// True if the node could not remove the virtual IPs when it last stepped down.
+  bool release_failed = false;
   understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.
   std::map<node_id, tracked_peer> peers;
   node_conditions local;
@@ -56,7 +85,10 @@ struct group_tracker {
   std::optional<active_period> last_active_period;
   previous_active previous;  ///< The last node known to have become active, which may be this node.
   rules::flap_damper damper{0, {}};
+  rules::give_way_backoff backoff{{}};
 
+  /// Replaces `local`. A link that has come up restarts the listening time.
+  void adopt(const node_conditions& current, const group_timing& timing, time_point now);
   /// Returns the peer that reported the active role in a heartbeat within `timeout`, or a null id
   /// if no peer did. Ignores peers that are known to have stopped. Among several active peers, the
   /// highest epoch wins, then the highest priority, then the lowest node id.
@@ -64,8 +96,10 @@ struct group_tracker {
   /// Returns the passive and candidate peers that sent a heartbeat within `timeout`.
   std::vector<rules::contender> contenders(time_point now, duration timeout) const;
   bool is_member_mac(const hardware_address& mac) const;
+  /// Returns what makes this node ineligible, if anything.
+  obstacle ineligibility() const;
   /// Returns the reason why this node cannot be active, or an empty string if the node is eligible.
-  std::string ineligible_reason() const;
+  std::string ineligible_reason() const { return ineligibility().reason; }
 };
 
 }  // namespace understudy::active_passive

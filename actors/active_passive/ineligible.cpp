@@ -27,7 +27,7 @@ class ineligible_actor final : public role_base {
   void check_eligibility() {
     if (is_ending()) return;
     if (view().local.stopping) {
-      broadcast_heartbeat(true);
+      broadcast_heartbeat(farewell::stopped);
       return quit();  // The node is shutting down, so no role follows.
     }
     if (view().ineligible_reason().empty())

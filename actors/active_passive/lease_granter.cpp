@@ -5,18 +5,20 @@
 
 #include <algorithm>
 #include <chrono>
-#include <stdexcept>
+#include <utility>
 
 namespace understudy::active_passive {
 
 using std::chrono::microseconds;
 
-lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_record& record)
+lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_record& record,
+                             std::function<void()> on_change)
     : host_(host),
       group_(std::move(group)),
       durable_(record),
       ledger_(record.grant, host.now(), group_->timing.lease),
-      maintenance_(record.maintenance) {}
+      maintenance_(record.maintenance),
+      on_change_(std::move(on_change)) {}
 
 bool lease_granter::follow(const cluster_view& view) {
   needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
@@ -45,7 +47,7 @@ void lease_granter::handle_request(message::LeaseRequest::Reader request,
   if (requested_lease > group_->timing.lease)
     return send_reply(pending, false, group_->timing.lease);
   // The write in progress may hold a grant to another node, and would not record a grant made now.
-  if (writing_) return send_reply(pending, false);
+  if (unsaved_grant_) return send_reply(pending, false);
   evaluate(pending);
 }
 
@@ -81,7 +83,7 @@ void lease_granter::handle_query(message::PromiseQuery::Reader query,
 
 void lease_granter::adopt(const rules::lease_grant& promise, earlier_leases earlier) {
   auto next = durable_;
-  next.grant = promise;
+  unsaved_grant_ = next.grant = promise;
   next.since = granters_.since(host_.node().id);
   write(next, earlier);
 }
@@ -129,15 +131,31 @@ void lease_granter::write(lease_record next, std::optional<earlier_leases> adopt
   writing_ = true;
   ++next.sequence;
   next.maintenance = maintenance_;
+  attempt_write(next, adoption);
+  host_.after(group_->timing.write_time_max, [this, sequence = next.sequence] {
+    if (durable_.sequence < sequence && disk_error_.empty())
+      set_disk_error("the disk does not respond");
+  });
+}
+
+void lease_granter::attempt_write(const lease_record& record,
+                                  std::optional<earlier_leases> adoption) {
   host_.run_job(
       lane::log,
-      [next, disk = host_.node().ports.disk, directory = group_->directory] {
-        return save_lease_record(*disk, directory, next);
+      [record, disk = host_.node().ports.disk, directory = group_->directory] {
+        return save_lease_record(*disk, directory, record);
       },
-      [this, next, adoption](const status& saved) {
-        if (!saved) throw std::runtime_error{"cannot write the lease file: " + saved.error().text};
-        on_persisted(next, adoption);
+      [this, record, adoption](const status& saved) {
+        if (saved) return on_persisted(record, adoption);
+        set_disk_error(saved.error().text);
+        host_.after(group_->timing.lease,
+                    [this, record, adoption] { attempt_write(record, adoption); });
       });
+}
+
+void lease_granter::set_disk_error(std::string error) {
+  disk_error_ = std::move(error);
+  on_change_();
 }
 
 void lease_granter::on_persisted(const lease_record& record,
@@ -150,6 +168,7 @@ void lease_granter::on_persisted(const lease_record& record,
   if (unsaved_grant_ && unsaved_grant_->epoch <= record.grant.epoch) unsaved_grant_.reset();
   if (auto pending = std::exchange(waiting_request_, std::nullopt)) evaluate(*pending);
   if (unsaved_grant_ || maintenance_ != durable_.maintenance) persist();
+  set_disk_error({});
 }
 
 void lease_granter::send_reply(const grant_request& pending, bool granted, duration lease) {
@@ -162,6 +181,7 @@ void lease_granter::send_reply(const grant_request& pending, bool granted, durat
         if (granted) return reply.setSince(granters_.since(host_.node().id));
         reply.setGrantedEpoch(ledger_.durable_grant().epoch.value);
         reply.setHolder(ledger_.holder(host_.now()).value);
+        reply.setWriting(unsaved_grant_ && disk_error_.empty());
       });
 }
 

@@ -10,17 +10,20 @@
 ///   requester would count its majority among the wrong nodes.
 /// - The granter does not *count* yet: it is new or has lost its disk, and has not learned the last
 ///   grants of the other granters (promise_merge.hpp).
-/// - The lease file is being written.
+/// - Another grant is being written to the lease file.
 ///
-/// A write error throws an exception, after which the role supervisor restarts from the state on
-/// disk.
+/// A failed write is repeated until it succeeds, and counts as in progress meanwhile. Suppose that
+/// the write of a grant to b reports an error, but has reached the disk. If the granter went on
+/// renewing the lease of a, it would grant to b at once after a restart.
 
 #include <understudy/actor.hpp>
 
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_file.hpp"
 
+#include <functional>
 #include <optional>
+#include <string>
 
 #include "messages/active_passive.capnp.h"
 
@@ -28,7 +31,9 @@ namespace understudy::active_passive {
 
 class lease_granter {
  public:
-  lease_granter(node_actor& host, group_ptr group, const lease_record& record);
+  /// `on_change` runs when disk_error() or counts() may have changed because of a write.
+  lease_granter(node_actor& host, group_ptr group, const lease_record& record,
+                std::function<void()> on_change);
 
   /// Adopts the group's assignment in `view`. Returns true if the assignment has changed.
   bool follow(const cluster_view& view);
@@ -40,6 +45,9 @@ class lease_granter {
   /// reuse the epoch after a restart.
   void persist_epoch(understudy::epoch epoch);
   void set_maintenance(bool enabled);
+  /// Writes the lease file, unless a write is in progress. A file that exists can usually be
+  /// overwritten even on a full disk.
+  void persist();
 
   /// Whether a lease may still run that this granter has not granted.
   enum class earlier_leases : unsigned char { expired, may_be_valid };
@@ -60,6 +68,8 @@ class lease_granter {
   /// progress, and it has merged the promises of the other granters.
   bool counts() const;
   bool is_writing() const { return writing_; }
+  /// Returns why the write in progress has not succeeded, or an empty string if the disk works.
+  const std::string& disk_error() const { return disk_error_; }
   const lease_record& durable_record() const { return durable_; }
   /// Returns the holder of this node's grant, or a null id if the grant has expired.
   node_id current_holder() const { return ledger_.holder(host_.now()); }
@@ -74,8 +84,9 @@ class lease_granter {
 
   void evaluate(const grant_request& pending);
   void send_reply(const grant_request& pending, bool granted, duration lease = {});
-  void persist();
   void write(lease_record next, std::optional<earlier_leases> adoption = {});
+  void attempt_write(const lease_record& record, std::optional<earlier_leases> adoption);
+  void set_disk_error(std::string error);
   void on_persisted(const lease_record& record, std::optional<earlier_leases> adoption);
 
   node_actor& host_;
@@ -87,6 +98,8 @@ class lease_granter {
   bool needs_merge_ = false;
   bool maintenance_;
   bool writing_ = false;
+  std::string disk_error_;
+  std::function<void()> on_change_;
   /// A lease grant that has not been synced to the lease file yet.
   std::optional<rules::lease_grant> unsaved_grant_;
   /// The lease request whose reply waits until the current write of the lease file completes.

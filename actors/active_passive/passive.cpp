@@ -41,13 +41,10 @@ class passive_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
-    started_at_ = now();
     was_selected_ = view().local.selection.selected;
     view().listening_since = std::max(view().listening_since, now());
-    dispatch_table table{
-        {on<message::Handover>([this](auto handover, const understudy::sender& from) {
-          on_handover(handover.getGraceful(), from);
-        })}};
+    dispatch_table table{{on<message::Handover>(
+        [this](auto handover, const understudy::sender& from) { on_handover(handover, from); })}};
     auto behavior = serve_role(std::move(table));
     check_eligibility();
     if (is_ending()) return behavior;
@@ -59,11 +56,11 @@ class passive_actor final : public role_base {
   /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
   /// timeout after the last heartbeat of such a candidate.
   time_point defer_to_candidates_until() {
-    const rules::contender own{group().priority, node().id};
+    const auto own = own_contender();
     time_point until{};
     for (const auto& [node, peer] : view().peers)
       if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
-          rules::rank(own, {{peer.priority, node}}) == 1)
+          rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
         until = std::max(until, *peer.last_contact + timing().heartbeat_timeout());
     return until;
   }
@@ -84,13 +81,17 @@ class passive_actor final : public role_base {
                      view().campaign_not_before, defer_to_candidates_until()});
   }
 
+  bool is_blocked() {
+    return !current_active().is_none() || probing_ ||
+           ((!view().has_met_group || view().connected_at) && takeover().startup_obstacle());
+  }
+
   void schedule_takeover_check() {
     if (!view().local.selection.selected) return;
     const auto generation = ++timer_generation_;
-    // While a peer is active or a probe is running, the deadline may be in the past. Poll once per
-    // heartbeat interval instead of spinning.
-    const bool blocked = !current_active().is_none() || probing_;
-    const auto delay_min = blocked ? timing().heartbeat : duration{0};
+    // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
+    // instead of spinning.
+    const auto delay_min = is_blocked() ? timing().heartbeat : duration{0};
     after(std::max(takeover_deadline() - now(), delay_min), [this, generation] {
       if (!is_ending() && timer_generation_ == generation) check_takeover();
     });
@@ -113,21 +114,28 @@ class passive_actor final : public role_base {
 
   void check_takeover() {
     if (!view().local.selection.selected) return;
-    if (!current_active().is_none() || probing_ || now() < takeover_deadline())
-      return schedule_takeover_check();
+    if (is_blocked() || now() < takeover_deadline()) return schedule_takeover_check();
     become_candidate();
   }
 
-  /// Requests a handover if this node has had a higher priority than the active node for at least
-  /// `preempt_delay`.
+  bool is_preferable_to(node_id active) {
+    if (active.is_none() || !view().local.selection.selected) return false;
+    const auto cluster = node().view();
+    const auto* own = cluster->find(node().id);
+    return priority() > view().peers[active].priority && !own_contender().is_reluctant &&
+           own != nullptr && own->membership == node_membership::active;
+  }
+
+  /// Requests a handover if this node has been preferable to the active node for `preempt_delay`.
   void maybe_preempt() {
+    if (!group().preempt) return;
     const auto time = now();
     const auto active = current_active();
-    if (!group().preempt || active.is_none() || !view().local.selection.selected) return;
-    const auto& peer = view().peers[active];
-    if (peer.priority >= group().priority || view().damper.is_damped(time)) return;
-    const auto since = std::max(started_at_, peer.active_since.value_or(time));
-    if (time - since < timing().preempt_delay ||
+    if (!is_preferable_to(active)) return preferred_since_.reset();
+    preferred_since_ = preferred_since_.value_or(time);
+    const auto since =
+        std::max(*preferred_since_, view().peers[active].active_since.value_or(time));
+    if (time - since < timing().preempt_delay || view().damper.is_damped(time) ||
         time - handover_requested_at_ < timing().heartbeat_timeout())
       return;
     handover_requested_at_ = time;
@@ -153,6 +161,7 @@ class passive_actor final : public role_base {
     if (lateness > duration{0}) {
       // The local process was paused and may have missed heartbeats, so restart the timeout.
       view().listening_since = now();
+      preferred_since_.reset();
       schedule_takeover_check();
     }
     maybe_preempt();
@@ -168,10 +177,11 @@ class passive_actor final : public role_base {
     schedule_takeover_check();
   }
 
-  void on_handover(bool graceful, const understudy::sender& from) {
+  void on_handover(message::Handover::Reader handover, const understudy::sender& from) {
     if (!node().has_node(from.node) || from.epoch <= view().highest_epoch) return;
     if (!view().local.selection.selected) return;
-    view().previous.merge({from.node, from.epoch.previous(), graceful});
+    view().previous.merge({from.node, from.epoch.previous(), handover.getGraceful()});
+    if (handover.getReleased()) view().peers[from.node].open_claim.reset();
     role_handoff handoff;
     handoff.epoch = from.epoch;
     handoff.handed_over = true;
@@ -204,7 +214,8 @@ class passive_actor final : public role_base {
     });
   }
 
-  time_point started_at_{};
+  /// Since when this node has been preferable to the active node without interruption.
+  std::optional<time_point> preferred_since_;
   time_point handover_requested_at_{};  ///< The time of the last HandoverRequest.
   /// Incremented per takeover timer, so that earlier takeover timers are ignored.
   std::uint64_t timer_generation_ = 0;

@@ -4,7 +4,8 @@
 /// The node becomes a candidate when the active node's heartbeats time out, when the active node
 /// announces its departure, or when the active node's host reports that the process is gone. The
 /// node waits longer for each peer that precedes it in the takeover order. If the local process was
-/// paused, the node may have missed heartbeats and therefore restarts the timeout.
+/// paused, the node may have missed heartbeats and therefore restarts the timeout. After the
+/// node's start, the role waits as takeover_rules.hpp describes.
 ///
 /// The role sends FailoverHeartbeat, and receives FailoverHeartbeat and Handover. If preemption is
 /// enabled and this node has had a higher priority than the active node for `preempt_delay`, the

@@ -1,5 +1,7 @@
 #include "actors/active_passive/role_actor.hpp"
 
+#include <understudy/config.hpp>
+
 #include "runtime/ensure.hpp"
 
 #include <algorithm>
@@ -26,13 +28,25 @@ void role_base::on_exit() {
   args_ = {};
 }
 
-std::size_t role_base::own_rank() {
-  return rules::rank({group_->priority, node().id},
-                     view().contenders(now(), timing().heartbeat_timeout()));
+rules::takeover_rules role_base::takeover() {
+  cluster_ = node().view();
+  return {*group_, view(), *cluster_, node().id, now()};
 }
 
-node_id role_base::best_successor() {
+unsigned role_base::priority() const {
+  if (!group_->follows_node_priority) return group_->priority;
+  const auto cluster = node().view();
+  const auto found = cluster->priorities.find(node().id);
+  return found == cluster->priorities.end() ? node_config{}.priority : found->second;
+}
+
+std::size_t role_base::own_rank() {
+  return rules::rank(own_contender(), view().contenders(now(), timing().heartbeat_timeout()));
+}
+
+node_id role_base::best_successor(bool is_optional) {
   auto eligible = view().contenders(now(), timing().heartbeat_timeout());
+  if (is_optional) std::erase_if(eligible, [](const auto& each) { return each.is_reluctant; });
   const auto is_draining = [cluster = node().view()](const rules::contender& each) {
     const auto* found = cluster->find(each.node);
     return found == nullptr || found->membership != node_membership::active;
@@ -86,12 +100,13 @@ void role_base::release_lease() {
   send_to_each<message::LeaseRelease>(granters().involved_nodes(), epoch_, [](auto) {});
 }
 
-void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving) {
+void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
+  const bool leaving = kind != farewell::none;
   const bool is_unselected =
       advertised_role_ == message::FailoverRole::PASSIVE && !view_->local.selection.selected;
   heartbeat.setRole(leaving || is_unselected ? message::FailoverRole::INELIGIBLE
                                              : advertised_role_);
-  heartbeat.setPriority(static_cast<std::uint16_t>(group_->priority));
+  heartbeat.setPriority(static_cast<std::uint16_t>(priority()));
   heartbeat.setLeaving(leaving);
   if (active_since_ && !leaving)
     heartbeat.setActiveMicros(
@@ -104,6 +119,40 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bo
     const auto mac = group_->vip->mac_address();
     heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
   }
+  const bool is_active = advertised_role_ == message::FailoverRole::ACTIVE;
+  const bool is_candidate = advertised_role_ == message::FailoverRole::CANDIDATE;
+  is_reluctant_ = (is_candidate || advertised_role_ == message::FailoverRole::PASSIVE) &&
+                  takeover().is_reluctant();
+  const auto& local = view_->local;
+  heartbeat.setNonce(view_->nonce);
+  heartbeat.setReluctant(is_reluctant_);
+  heartbeat.setCannotGrant(!local.can_grant);
+  heartbeat.setHearsActive(!current_active().is_none());
+  heartbeat.setCandidacy(candidacy_);
+  heartbeat.setStopped(kind == farewell::stopped && !view_->release_failed);
+  heartbeat.setHookRuns(local.hook.ended_runs);
+  heartbeat.setHookPending(local.hook.is_running || is_candidate ||
+                           (is_active && (local.workload.epoch != epoch_ ||
+                                          local.workload.state != workload_state::working)));
+  if (group_->fence || (group_->reports_obstacles && group_->selector_name.empty()))
+    fill_peer_lists(heartbeat);
+}
+
+void role_base::fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat) {
+  std::vector<std::uint64_t> heard;
+  std::vector<std::pair<node_id, time_point>> stopped;
+  for (const auto& [id, peer] : view_->peers) {
+    if (!peer.stopped_at && peer.was_heard_within(timing().heartbeat_timeout(), now()))
+      heard.push_back(peer.nonce);
+    if (peer.stopped_at && advertised_role_ == message::FailoverRole::ACTIVE)
+      stopped.emplace_back(id, *peer.stopped_at);
+  }
+  heartbeat.setHeardNonces(kj::ArrayPtr<const std::uint64_t>{heard.data(), heard.size()});
+  for (unsigned i = 0;
+       auto each : heartbeat.initStoppedPeers(static_cast<unsigned>(stopped.size()))) {
+    each.setNode(stopped[i].first.value);
+    each.setAgoMicros(static_cast<std::uint64_t>((now() - stopped[i++].second) / microseconds{1}));
+  }
 }
 
 // The active node advertises its own epoch. All other roles advertise the highest known epoch.
@@ -112,8 +161,8 @@ understudy::epoch role_base::heartbeat_epoch() const {
 }
 
 void role_base::send_heartbeat(node_id to) {
-  send_to<message::FailoverHeartbeat>(to, heartbeat_epoch(),
-                                      [this](auto heartbeat) { fill_heartbeat(heartbeat, false); });
+  send_to<message::FailoverHeartbeat>(
+      to, heartbeat_epoch(), [this](auto heartbeat) { fill_heartbeat(heartbeat, farewell::none); });
 }
 
 /// Only the granters exchange heartbeats with each other, so that a large cluster needs no traffic
@@ -131,10 +180,10 @@ std::vector<node_id> role_base::heartbeat_recipients() const {
   return recipients;
 }
 
-void role_base::broadcast_heartbeat(bool leaving) {
+void role_base::broadcast_heartbeat(farewell kind) {
   send_to_each<message::FailoverHeartbeat>(
       heartbeat_recipients(), heartbeat_epoch(),
-      [&](auto heartbeat) { fill_heartbeat(heartbeat, leaving); });
+      [&](auto heartbeat) { fill_heartbeat(heartbeat, kind); });
 }
 
 void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
@@ -143,11 +192,37 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
   if (!view().peers.contains(from.node))
     std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
   auto& peer = view().peers[from.node];
-  const bool was_active = peer.is_active();
   // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
-  if (was_active && from.epoch < peer.epoch) return;
+  if (peer.is_active() && from.epoch < peer.epoch) return;
+  const bool ran_hook =
+      may_have_run_hook(peer, heartbeat) && std::ranges::count(group_->witnesses, from.node) == 0;
+  record_heartbeat(peer, heartbeat, from.epoch);
+  if (peer.is_active()) view().fence_error.clear();
+  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
+  view().previous.merge({{heartbeat.getLastActiveNode()},
+                         {heartbeat.getLastActiveEpoch()},
+                         heartbeat.getLastActiveGraceful()});
+  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
+  const auto peer_state = peer;  // Copy, because the handler may modify the view.
+  adopt_stopped_peers(heartbeat);
+  follow_startup();
+  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
+                       advertised_role_ == message::FailoverRole::INELIGIBLE;
+  if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
+    send_to<message::TakeoverConsent>(from.node, from.epoch, [&](auto consent) {
+      consent.setCandidacy(heartbeat.getCandidacy());
+    });
+  if (ran_hook) on_peer_ran_hook(from.node);
+  on_heartbeat(from.node, peer_state);
+}
+
+void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
+                                 understudy::epoch sender_epoch) {
+  const bool was_active = peer.is_active();
+  const bool has_restarted = peer.nonce != heartbeat.getNonce();
+  peer.nonce = heartbeat.getNonce();
   peer.role = heartbeat.getRole();
-  peer.epoch = from.epoch;
+  peer.epoch = sender_epoch;
   peer.priority = heartbeat.getPriority();
   peer.last_contact = now();
   peer.left_at.reset();
@@ -160,13 +235,86 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
     peer.active_since.reset();
   else if (!was_active || !peer.active_since)
     peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
-  view().highest_epoch = std::max(view().highest_epoch, from.epoch);
-  view().previous.merge({{heartbeat.getLastActiveNode()},
-                         {heartbeat.getLastActiveEpoch()},
-                         heartbeat.getLastActiveGraceful()});
-  view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
-  const auto peer_state = peer;  // Copy, because the handler may modify the view.
-  on_heartbeat(from.node, peer_state);
+  peer.is_reluctant = heartbeat.getReluctant();
+  peer.can_grant = !heartbeat.getCannotGrant();
+  peer.hears_active = heartbeat.getHearsActive();
+  peer.is_hook_pending = heartbeat.getHookPending();
+  peer.hook_runs = std::max(has_restarted ? 0 : peer.hook_runs, heartbeat.getHookRuns());
+  peer.hears_this_node = false;
+  for (const auto each : heartbeat.getHeardNonces()) peer.hears_this_node |= each == view().nonce;
+  peer.knows_this_node = peer.hears_this_node || (peer.knows_this_node && !has_restarted);
+  // A heartbeat from before the claim has a lower epoch, and so does not close the claim.
+  if (peer.role == message::FailoverRole::ACTIVE || peer.role == message::FailoverRole::CANDIDATE)
+    peer.open_claim = std::max(peer.open_claim, std::optional{sender_epoch});
+  else if (peer.open_claim <= sender_epoch)
+    peer.open_claim.reset();
+  peer.stopped_at.reset();
+  if (heartbeat.getStopped() && !peer.open_claim) peer.stopped_at = now();
+}
+
+/// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
+/// hook and crashed. Node a learns nothing but the restart. Only a peer that was known to be
+/// stopped cannot have become active unnoticed, as long as a lease, a fence or its listening time
+/// prevented that.
+bool role_base::may_have_run_hook(const tracked_peer& peer,
+                                  message::FailoverHeartbeat::Reader heartbeat) {
+  if (timing().hook_timeout == duration{0}) return false;
+  if (heartbeat.getNonce() == peer.nonce) return heartbeat.getHookRuns() > peer.hook_runs;
+  const bool was_kept_passive =
+      peer.stopped_at && (group_->fence || group_->safety == safety::lease ||
+                          now() - *peer.stopped_at < timing().startup_listen);
+  return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
+}
+
+/// Takes over what the active node knows about stopped peers, so that no peer is fenced twice.
+void role_base::adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat) {
+  const auto uptime = static_cast<std::uint64_t>((now() - view().started_at) / microseconds{1});
+  for (const auto each : heartbeat.getStoppedPeers()) {
+    const node_id id{each.getNode()};
+    if (id == node().id || !node().has_node(id) || each.getAgoMicros() >= uptime) continue;
+    const time_point stopped_at = now() - microseconds{each.getAgoMicros()};
+    if (auto& peer = view().peers[id]; !peer.stopped_at && peer.last_contact < stopped_at)
+      peer.stopped_at = stopped_at;
+  }
+}
+
+/// Ends the waits that follow the node's start.
+void role_base::follow_startup() {
+  auto& own = view();
+  if (own.has_met_group && !own.connected_at) return;
+  const auto current = takeover();
+  const bool had_to_wait = static_cast<bool>(current.startup_obstacle());
+  own.has_met_group = own.has_met_group || current.has_heard_group(own.started_at);
+  if (own.connected_at && (now() - *own.connected_at >= timing().startup_listen ||
+                           current.has_heard_group(*own.connected_at)))
+    own.connected_at.reset();
+  // Peers stop waiting at about the same time, and must then campaign in the order of their ranks.
+  if (had_to_wait) own.listening_since = now();
+}
+
+void role_base::on_takeover_command(const takeover_command& command) {
+  log_event("an operator allows " + node().name + " to take over" +
+            (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
+  view().has_met_group = true;
+  view().connected_at.reset();
+  if (!command.without_fence) return;
+  const auto current = takeover();
+  for (const auto each : current.rivals())
+    if (current.is_silent(each)) view().peers[each].stopped_at = now();
+  view().fence_error.clear();
+}
+
+void role_base::on_conditions(const node_conditions& current) {
+  view().adopt(current, timing(), now());
+  on_conditions_changed();
+}
+
+void role_base::report_obstacle() {
+  if (!group_->reports_obstacles) return;
+  auto found = advertised_role_ == message::FailoverRole::ACTIVE ? obstacle{}
+                                                                 : takeover().standby_obstacle();
+  if (std::exchange(reported_obstacle_, found) != found)
+    post(supervisor(), obstacle_changed{std::move(found)});
 }
 
 void role_base::on_connection_refused(node_id node) {
@@ -183,8 +331,11 @@ void role_base::tick() {
   const auto lateness = now() - next_tick_at_;
   next_tick_at_ = std::max(next_tick_at_ + timing().heartbeat, now());
   after(next_tick_at_ - now(), [this] { tick(); });
+  follow_startup();
   on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
-  if (!is_ending()) broadcast_heartbeat();
+  if (is_ending()) return;
+  broadcast_heartbeat();
+  report_obstacle();
 }
 
 void role_base::report_overlap(node_id rival, const tracked_peer& peer_state) {
@@ -228,10 +379,8 @@ caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
       on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
   return serve(
       std::move(extra_handlers),
-      {[this](const node_conditions& current) {
-         view().local = current;
-         on_conditions_changed();
-       },
+      {[this](const node_conditions& current) { on_conditions(current); },
+       [this](const takeover_command& command) { on_takeover_command(command); },
        [this](handover_command) { on_handover_command(); },
        [this](const address_notification& notice) { on_address_event(notice.event); },
        [this](const peer_connection_refused& notice) { on_connection_refused(notice.node); }},

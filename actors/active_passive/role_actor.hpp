@@ -7,6 +7,9 @@
 /// role) as the sender. The role actor owns the node's view of the group (group_tracker) until
 /// transition_to() returns the view to the supervisor.
 ///
+/// The base class also does what is the same in every role: it ends the listening after a start,
+/// answers candidates with TakeoverConsent, and reports the node's obstacle to the supervisor.
+///
 /// A late heartbeat timer means that the local process was paused and may have missed heartbeats.
 /// on_tick() receives the lateness, so that a role can wait for new heartbeats before suspecting
 /// a peer. After begin_ending(), the actor queues incoming messages for the next role, so a role
@@ -16,6 +19,7 @@
 
 #include "actors/active_passive/group_tracker.hpp"
 #include "actors/active_passive/lease_rules.hpp"
+#include "actors/active_passive/takeover_rules.hpp"
 #include "actors/replica/supervised_role.hpp"
 
 #include <memory>
@@ -48,6 +52,8 @@ class role_base : public supervised_role {
   virtual void on_conditions_changed() = 0;
   virtual void on_handover_command() {}
   virtual void on_address_event(const vip_event&) {}
+  /// Runs when the hook `active` of `peer` may have ended since the previous heartbeat.
+  virtual void on_peer_ran_hook(node_id /*peer*/) {}
 
   group_tracker& view() { return *view_; }
   const understudy::active_passive::group& group() const { return *group_; }
@@ -64,11 +70,17 @@ class role_base : public supervised_role {
 
   /// Returns the peer that is active according to recent heartbeats, or a null id if no peer is.
   node_id current_active() { return view().current_active(now(), timing().heartbeat_timeout()); }
+  /// Returns the rules for the present moment. The result must not outlive the current handler.
+  rules::takeover_rules takeover();
+  /// Returns this node's current priority.
+  unsigned priority() const;
+  rules::contender own_contender() { return {priority(), node().id, is_reluctant_}; }
   /// Returns the number of eligible peers that precede this node in the takeover order.
   std::size_t own_rank();
   /// Returns the first eligible peer in the takeover order, or a null id if no eligible peer has
-  /// sent a recent heartbeat. Draining nodes come last.
-  node_id best_successor();
+  /// sent a recent heartbeat. Draining nodes come last. If `is_optional` is true, this node could
+  /// as well stay active, and so ignores reluctant peers.
+  node_id best_successor(bool is_optional = false);
 
   template <class Body, class Fill>
   void send_to(node_id to, understudy::epoch frame_epoch, Fill&& fill) {
@@ -82,8 +94,12 @@ class role_base : public supervised_role {
   /// Sends LeaseRelease to every granter.
   void release_lease();
 
+  /// What a heartbeat announces besides the role.
+  enum class farewell : unsigned char { none, leaving, stopped };
   void send_heartbeat(node_id to);
-  void broadcast_heartbeat(bool leaving = false);
+  void broadcast_heartbeat(farewell kind = farewell::none);
+  /// Makes the heartbeats ask for a TakeoverConsent with the number `candidacy`.
+  void ask_for_consent(std::uint64_t candidacy) { candidacy_ = candidacy; }
   /// Records when this node became active. Heartbeats report the time elapsed since then.
   void set_active_since(time_point when) { active_since_ = when; }
 
@@ -117,10 +133,19 @@ class role_base : public supervised_role {
   std::vector<node_id> heartbeat_recipients() const;
   void handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                         const understudy::sender& from);
+  void record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
+                        understudy::epoch sender_epoch);
+  bool may_have_run_hook(const tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat);
+  void adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat);
+  void follow_startup();
+  void on_takeover_command(const takeover_command& command);
+  void on_conditions(const node_conditions& current);
+  void report_obstacle();
   void on_late_message(const local_message& msg) override;
   void tick();
   void on_connection_refused(node_id node);
-  void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, bool leaving);
+  void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind);
+  void fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat);
   understudy::epoch heartbeat_epoch() const;
 
   role_args args_;
@@ -130,6 +155,10 @@ class role_base : public supervised_role {
   understudy::epoch epoch_;
   std::optional<time_point> active_since_;
   time_point next_tick_at_{};
+  view_ptr cluster_;           ///< The view to which the last result of takeover() refers.
+  bool is_reluctant_ = false;  ///< What the last heartbeat said.
+  std::uint64_t candidacy_ = 0;
+  std::optional<obstacle> reported_obstacle_;
 };
 
 }  // namespace understudy::active_passive

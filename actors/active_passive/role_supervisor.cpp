@@ -23,7 +23,8 @@ caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node
 
 role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group)
     : basic_role_supervisor(config, std::move(node), {"group", group->name}, role::passive),
-      group_(std::move(group)) {
+      group_(std::move(group)),
+      report_(shared_node(), group_) {
   // No role runs while the lease file is loading. In that case on_lease_file_loaded() quits.
   set_stop_handler([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
 }
@@ -37,12 +38,15 @@ void role_supervisor::on_exit() {
   }
   sync_.reset();
   granter_.reset();
+  report_.withdraw();
 }
 
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->supervisor_key);
   conditions_.witness = group_->witness;
   conditions_.selection = group_->initial_selection;
+  conditions_.health_error = group_->pending_checks;
+  conditions_.checks_pending = !group_->pending_checks.empty();
   if (!group_->selector_name.empty())
     conditions_.selection = {false, group_->selector_name + " is not known yet"};
   if (group_->vip) {
@@ -64,8 +68,20 @@ caf::behavior role_supervisor::make_behavior() {
          if (granter_) follow_view();
        },
        [this](const health_changed& health) {
-         update_conditions([&](node_conditions& c) { c.health_error = health.health_error; });
+         update_conditions([&](node_conditions& c) {
+           c.health_error = health.health_error;
+           c.checks_pending = false;
+         });
        },
+       [this](const workload_changed& update) {
+         if (update.epoch >= conditions_.workload.epoch)
+           update_conditions([&](node_conditions& c) { c.workload = update; });
+       },
+       [this](const hook_progress& progress) {
+         if (progress != conditions_.hook)
+           update_conditions([&](node_conditions& c) { c.hook = progress; });
+       },
+       [this](const obstacle_changed& update) { report_.set_obstacle(update.current); },
        [this](const maintenance_changed& update) {
          if (granter_) granter_->set_maintenance(update.enabled);
          update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
@@ -105,6 +121,7 @@ void role_supervisor::follow_view() {
     exclusion = "the node is not one of the granters";
   if (exclusion != conditions_.exclusion)
     update_conditions([&](node_conditions& c) { c.exclusion = exclusion; });
+  follow_granter();
   if (!has_changed || view->generation() == 0) return;
   sync_.emplace(*this, group_, *granter_);
   sync_granter(++sync_generation_);
@@ -113,6 +130,18 @@ void role_supervisor::follow_view() {
 void role_supervisor::sync_granter(std::uint64_t generation) {
   if (generation == sync_generation_ && sync_->tick())
     after(group_->timing.heartbeat, [this, generation] { sync_granter(generation); });
+}
+
+void role_supervisor::follow_granter() {
+  report_.set_disk_error(granter_->disk_error());
+  const bool can_grant = granter_->counts() && granter_->disk_error().empty();
+  if (can_grant != conditions_.can_grant)
+    update_conditions([&](node_conditions& c) { c.can_grant = can_grant; });
+}
+
+void role_supervisor::probe_disk() {
+  granter_->persist();
+  after(group_->timing.disk_probe_interval, [this] { probe_disk(); });
 }
 
 void role_supervisor::load_lease_file() {
@@ -130,16 +159,22 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
     node().ports.log->write(severity::event, group_->name + ": " + record.error().text);
     return fail(record.error().text);
   }
-  granter_.emplace(*this, group_, *record);
+  granter_.emplace(*this, group_, *record, [this] { follow_granter(); });
   follow_view();
+  if (group_->timing.disk_probe_interval > duration{0}) probe_disk();
   if (group_->node_table) check_node_liveness();
   conditions_.maintenance = (*record).maintenance;
   auto view = std::make_unique<group_tracker>();
   view->highest_epoch = (*record).grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
-  const auto first = conditions_.ineligible_reason().empty() ? role::passive : role::ineligible;
-  start_role({first,
-              "the node started",
+  view->backoff = rules::give_way_backoff{group_->timing.give_way_backoff};
+  view->nonce = node().ports.random->next() | 1;
+  view->started_at = now();
+  if (group_->timing.startup_listen > duration{0}) view->connected_at = now();
+  view->has_met_group = !group_->fence;
+  const auto cause = conditions_.ineligibility();
+  start_role({cause ? role::ineligible : role::passive,
+              cause && conditions_.exclusion.empty() ? cause.reason : "the node started",
               {},
               std::make_shared<std::unique_ptr<group_tracker>>(std::move(view))});
 }
@@ -147,7 +182,10 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
 caf::actor role_supervisor::spawn_role(role_ended previous) {
   const auto& reason = previous.reason;
   transition_reason_ = reason;
-  (*previous.view)->local = conditions_;
+  (*previous.view)->adopt(conditions_, group_->timing, now());
+  ineligible_cause_ = previous.next == role::ineligible ? (*previous.view)->ineligibility().kind
+                                                        : obstacle_kind::none;
+  report_.set_role(previous.next);
   epoch_ = std::max((*previous.view)->highest_epoch, previous.handoff.epoch);
   role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
   caf::actor next;
@@ -160,11 +198,13 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
       next = spawn_active(system(), std::move(args));
       break;
     case role::ineligible:
-      if (!group_->witness && conditions_.exclusion.empty()) log_event("is ineligible: " + reason);
+      if (!group_->witness && conditions_.exclusion.empty() && !conditions_.checks_pending)
+        log_event("is ineligible: " + reason);
       next = spawn_ineligible(system(), std::move(args));
       break;
   }
-  post(group_->listener, role_changed{group_->name, previous.next, epoch_, reason});
+  post(group_->listener,
+       role_changed{group_->name, previous.next, epoch_, reason, ineligible_cause_});
   return next;
 }
 
@@ -190,6 +230,13 @@ void role_supervisor::on_address_event(const vip_event& event) {
 void role_supervisor::update_conditions(const std::function<void(node_conditions&)>& update) {
   update(conditions_);
   post(current_actor(), conditions_);
+  if (current_role() != role::ineligible) return;
+  const auto cause = conditions_.ineligibility();
+  if (!cause) return;  // The role is about to change, unless there is an address conflict.
+  transition_reason_ = cause.reason;
+  if (std::exchange(ineligible_cause_, cause.kind) != cause.kind)
+    post(group_->listener,
+         role_changed{group_->name, role::ineligible, epoch_, cause.reason, cause.kind});
 }
 
 /// Records the active node and the liveness of the sender for status reports.
@@ -226,6 +273,14 @@ void role_supervisor::check_node_liveness() {
   after(timeout, [this] { check_node_liveness(); });
 }
 
+/// Returns why the node could not take over or, if the node is active, why it does not serve.
+obstacle role_supervisor::current_obstacle() const {
+  if (current_role() != role::active) return report_.current_obstacle();
+  const auto& workload = conditions_.workload;
+  if (workload.epoch != epoch_ || workload.state == workload_state::working) return {};
+  return {obstacle_kind::workload, workload.error};
+}
+
 void role_supervisor::send_status(const understudy::sender& from) {
   // A node that is not a granter hears only the active node, and so misses that node's step down.
   if (granter_ && !granter_->granters().involves(node().id) &&
@@ -249,6 +304,11 @@ void role_supervisor::send_status(const understudy::sender& from) {
                              : conditions_.selection.reason);
         if (current_role() == role::ineligible && !conditions_.exclusion.empty())
           status.setReason(conditions_.exclusion);
+        if (const auto found = current_obstacle();
+            found && group_->reports_obstacles && !group_->witness) {
+          status.setObstacle(found.reason);
+          status.setObstacleAdvice(found.next_step);
+        }
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));

@@ -13,7 +13,7 @@
 /// StatusRequest are handled here in every role; other network messages are forwarded to the role
 /// actor. Each role change is sent to group::listener as role_changed.
 ///
-/// If a role crashes, or the lease file cannot be read or written, the supervisor releases the
+/// If a role crashes, or the lease file cannot be read, the supervisor releases the
 /// virtual IPs and exits with an error. The parent supervisor then restarts this actor with
 /// backoff. On user_shutdown, the role finishes first (an active node hands over), and then the
 /// supervisor exits.
@@ -24,6 +24,7 @@
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/lease_granter.hpp"
 #include "actors/active_passive/roles.hpp"
+#include "actors/active_passive/standby_report.hpp"
 #include "actors/replica/basic_role_supervisor.hpp"
 
 #include <map>
@@ -50,6 +51,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void follow_view();
   void sync_granter(std::uint64_t generation);
   void load_lease_file();
+  void probe_disk();
+  void follow_granter();
   void on_lease_file_loaded(const result<lease_record>& record);
   caf::actor spawn_role(role_ended previous) override;
   void on_role_exited(role_ended ended) override;
@@ -58,6 +61,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void update_conditions(const std::function<void(node_conditions&)>& update);
   void track_heartbeat(const frame& f);
   void check_node_liveness();
+  obstacle current_obstacle() const;
   void send_status(const understudy::sender& from);
 
   group_ptr group_;
@@ -72,6 +76,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   node_id active_node_;
   time_point active_heard_at_{};
   std::string transition_reason_;
+  obstacle_kind ineligible_cause_ = obstacle_kind::none;  ///< As last sent to the listener.
+  standby_report report_;
   std::map<node_id, node_status> nodes_;
 };
 

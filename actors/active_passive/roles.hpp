@@ -9,7 +9,8 @@
 ///   passive    -> candidate   no active node sends heartbeats, or the active node hands over
 ///   candidate  -> active      the lease is granted and fencing has succeeded (if configured)
 ///   candidate  -> passive     another node is active, or the lease or the fencing failed
-///   active     -> passive     a higher-ranked claim, an expired hold time, or a handover
+///   active     -> passive     a higher-ranked claim, an expired hold time, a handover, or a
+///                             workload that keeps failing
 ///   any role   -> ineligible  failed health check, link down, maintenance, address conflict, or
 ///                             the node is not one of the group's granters
 ///   ineligible -> passive     the cause has cleared
@@ -83,6 +84,61 @@ struct selection {
   friend bool operator==(const selection&, const selection&) = default;
 };
 
+enum class obstacle_kind : unsigned char {
+  none,
+  // The node is ineligible.
+  stopping,
+  witness,
+  excluded,
+  checks_pending,
+  maintenance,
+  link,
+  check,
+  conflict,
+  // The node is eligible.
+  listening,     ///< The node has just started, and listens for the active node.
+  unheard_peer,  ///< The node may not fence a peer that it has not heard since its start.
+  fence,         ///< The last attempt to fence a peer has failed.
+  majority,      ///< Too few granters could grant the lease.
+  workload,      ///< The node is active, but its workload does not work yet.
+};
+
+/// What keeps a node from taking over. The texts start in lowercase and have no final period.
+struct obstacle {
+  obstacle_kind kind = obstacle_kind::none;
+  std::string reason = {};
+  std::string next_step = {};
+
+  explicit operator bool() const { return kind != obstacle_kind::none; }
+  friend bool operator==(const obstacle&, const obstacle&) = default;
+};
+
+enum class workload_state : unsigned char {
+  working,
+  starting,
+  failing,        ///< The workload has failed, and the node stays active while it retries.
+  keeps_failing,  ///< The node gives way as soon as a peer could take over.
+};
+
+/// Tells the role supervisor the state of the *workload*, which is what a node runs because it is
+/// active: the hook `active` of `guard`, or a singleton's instance. The sender keeps retrying a
+/// failed workload. A report counts only while the node is active in `epoch`.
+///
+/// Unlike a failed health check, a failing workload never leaves the group without an active node,
+/// because only an active node can find out whether the workload works again.
+struct workload_changed {
+  understudy::epoch epoch = {};
+  workload_state state = workload_state::working;
+  std::string error = {};  ///< Why the workload does not work, such as "the hook active fails".
+};
+
+/// Tells the role supervisor how far this node's hook `active` has come. Heartbeats pass it on.
+struct hook_progress {
+  std::uint64_t ended_runs = 0;
+  bool is_running = false;
+  friend bool operator==(const hook_progress&, const hook_progress&) = default;
+};
+
 /// The local conditions that can prevent a node from being active. The supervisor owns the
 /// conditions, and sends a copy to the role actor at the start and after every change.
 struct node_conditions {
@@ -91,23 +147,36 @@ struct node_conditions {
   bool stopping = false;
   bool witness = false;
   bool maintenance = false;
-  std::string health_error;  ///< The failure of a health check. Empty if all checks pass.
-  std::string link_error;    ///< The failure of the network interface. Empty if the link is up.
+  std::string health_error;     ///< The failure of a health check. Empty if all checks pass.
+  bool checks_pending = false;  ///< True until every health check has a result.
+  std::string link_error;       ///< The failure of the network interface. Empty if the link is up.
   /// Whether a component outside the group, such as a service's leader election, has selected this
   /// node to be active. An unselected node stays eligible but does not try to take over.
   active_passive::selection selection;
   /// Why the group's assignment excludes this node from the candidates. Empty if it does not.
   std::string exclusion;
+  bool can_grant = true;  ///< False if this node could not grant the lease to a new holder.
+  workload_changed workload;
+  hook_progress hook;
 
-  /// Returns the first condition that prevents this node from being active, or an empty string if
-  /// the node is eligible.
-  std::string ineligible_reason() const;
+  /// Returns the first condition that prevents this node from being active, if any.
+  obstacle ineligibility() const;
 };
 
 // Messages from the supervisor to the role actor.
 struct handover_command {};  ///< An operator's request to make another node active.
+/// An operator's permission to take over although the node has not heard its peers since its start.
+struct takeover_command {
+  /// True if the operator vouches that the silent peers are down, so that none is fenced.
+  bool without_fence = false;
+};
 struct address_notification {
   vip_event event;
+};
+
+/// Sent by the role actor to the supervisor if group::reports_obstacles is set.
+struct obstacle_changed {
+  obstacle current;
 };
 
 // Messages to the supervisor from other components of the same process.
@@ -126,12 +195,19 @@ struct selection_changed {
   active_passive::selection current;
 };
 
-/// Sent by the supervisor to group::listener on every role change.
+/// Sent by the supervisor to group::listener on every role change, and when an ineligible node
+/// stays ineligible for another cause.
 struct role_changed {
   std::string group;
   role new_role = role::passive;
   understudy::epoch epoch;
   std::string reason;
+  obstacle_kind cause = obstacle_kind::none;  ///< Why the node is ineligible.
+};
+/// Sent by the active role to group::listener if the hook `active` of `peer` may have ended after
+/// this node's, and so may have redirected the clients.
+struct peer_ran_hook {
+  node_id peer;
 };
 /// Updates the group's metrics understudy_vip_active, understudy_vip_epoch and
 /// understudy_vip_takeovers_total.

@@ -142,7 +142,8 @@ std::string replica_unready_reason(const std::string& name, service_status::Read
   const bool has_leader = status.getLeader().size() > 0;
   switch (status.getRole()) {
     case message::Role::ACTIVE:
-    case message::Role::PASSIVE: return {};  // These roles need no leader.
+    case message::Role::PASSIVE:  // These roles need no leader.
+      return status.hasObstacle() ? name + ": " + status.getObstacle().cStr() : "";
     case message::Role::REJECTING: return name + ": " + reason;
     case message::Role::CANDIDATE:  // A candidate is not ready even if a leader is known.
       if (has_leader) break;

@@ -167,6 +167,48 @@ std::string outage_advice(const cluster_health& health, const partition_health& 
   return "wait a few seconds; if nothing changes, run " + recover_command(health);
 }
 
+/// Returns what keeps the nodes that are not active from holding the addresses of `service`, as in
+/// "b: the node is in maintenance", with the advice of the first such node.
+finding standby_obstacles(const cluster_health& health, const service_layout& service) {
+  finding all;
+  for (const auto& node : health.nodes)
+    for (const auto report : node.status.value_or(message::NodeStatus::Reader{}).getServices()) {
+      if (report.getName() != service.name || !report.hasObstacle() ||
+          report.getRole() == message::Role::ACTIVE)
+        continue;
+      all.reason +=
+          (all.reason.empty() ? "" : "; ") + node.name + ": " + report.getObstacle().cStr();
+      if (all.next_step.empty()) all.next_step = report.getObstacleAdvice();
+    }
+  return all;
+}
+
+/// Reports a group of `guard` whose active node could not be replaced. A service reports that by a
+/// notice, because its election decides who takes over.
+void add_missing_standbys(const cluster_health& health, std::vector<finding>& found) {
+  if (health.metadata.replicas > 0) return;
+  for (const auto& [service, partitions] : health.services) {
+    if (service->type != service_layout::kind::address || !partitions.front().leader) continue;
+    bool has_standby = false;
+    for (const auto& node : health.nodes)
+      for (const auto report : node.status.value_or(message::NodeStatus::Reader{}).getServices())
+        has_standby |= report.getName() == service->name && !report.hasObstacle() &&
+                       (report.getRole() == message::Role::PASSIVE ||
+                        report.getRole() == message::Role::CANDIDATE);
+    auto causes = standby_obstacles(health, *service);
+    const auto missing = names_where(health, [&](std::size_t i) {
+      return health.nodes[i].presence == node_presence::unreachable;
+    });
+    if (causes.reason.empty() && !missing.empty())
+      causes = {.reason = unreachable_text(missing), .next_step = start_text(missing, 1)};
+    if (has_standby || causes.reason.empty()) continue;
+    found.push_back({health_level::degraded,
+                     fmt::format("no node could take over {} from {}: {}", service->name,
+                                 health.nodes[*partitions.front().leader].name, causes.reason),
+                     causes.next_step.empty() ? wait_advice : causes.next_step});
+  }
+}
+
 /// Explains why `partition` is unavailable. `subject` is the start of a sentence, such as "kv has".
 finding explain_outage(const cluster_health& health, const service_layout& service,
                        const partition_health& partition, const std::string& subject) {
@@ -186,6 +228,9 @@ finding explain_outage(const cluster_health& health, const service_layout& servi
     const auto reason = service.type == service_layout::kind::singleton
                             ? "no node runs the singleton " + service.name
                             : "no node holds the virtual addresses of " + service.name;
+    if (const auto causes = standby_obstacles(health, service);
+        !needs_missing && !causes.next_step.empty())
+      return {level, reason + ": " + causes.reason, causes.next_step};
     if (!needs_missing) return {level, reason, outage_advice(health, partition, {}, false)};
     return {level, reason + ", because " + unreachable_text(missing),
             start_text(missing, partition.needed + absent - partition.voters) +
@@ -632,6 +677,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
   add_unreachable_nodes(health, found);
   add_backend_findings(health, found);
   add_split_brains(health, found);
+  add_missing_standbys(health, found);
   add_entity_findings(health, false, found);
   // Causes come before their symptoms, such as a full disk before the replicas that lag.
   for (const auto& node : health.nodes)

@@ -14,11 +14,17 @@ using understudy::exit_ok;
 
 /// Runs a node until a shutdown signal arrives or the node fails permanently.
 int run(const config& settings, const understudy::run_options& options);
-/// Prints the status of every node. Returns exit_failed if no node is active.
+/// Prints the status of every node and the verdict. Returns exit_failed unless exactly one node is
+/// active.
 int show_status(const config& settings, bool json);
 /// Moves the virtual IPs from the active node to the highest-ranked passive node. Returns
-/// exit_failed if no other node becomes active within 3 s.
+/// exit_failed if no other node becomes active within 3 s, or if its hook `active` does not
+/// succeed.
 int hand_over(const config& settings);
+/// Lets `node` take over although it has not heard its peers since its start. If `without_fence` is
+/// true, the node regards its silent peers as fenced. Returns exit_failed if another node is
+/// active, or if `node` does not become active.
+int take_over(const config& settings, const std::string& node, bool without_fence);
 /// Sends a POST request for `path` to the admin API of `node`. Returns exit_usage if the node is
 /// not configured or has no admin address.
 int post_to_node(const config& settings, const std::string& node, const std::string& path);

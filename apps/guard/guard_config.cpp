@@ -39,8 +39,9 @@ void read_vip(const toml_reader& file, config& out) {
   if (!from) file.fail("vip", "missing; add a table [vip] with the addresses");
   from->allow_only({"addresses", "safety", "heartbeat_ms", "missed_heartbeats", "lease_ms",
                     "drift_ppm", "preempt", "preempt_delay_ms", "announce_every_s",
-                    "kernel_lifetime_s", "flap_max", "flap_window_s"});
-  out.addresses = understudy::read_addresses(*from);
+                    "kernel_lifetime_s", "flap_max", "flap_window_s", "startup_listen_ms"});
+  if (!from->has("addresses") || !from->strings_or("addresses", {}).empty())
+    out.addresses = understudy::read_addresses(*from);
   out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
                    ? safety::lease
                    : safety::heartbeat;
@@ -54,6 +55,8 @@ void read_vip(const toml_reader& file, config& out) {
   timing.announce_interval = seconds{from->integer_or("announce_every_s", 1, 86'400, 60)};
   timing.flap_max = static_cast<unsigned>(from->integer_or("flap_max", 0, 1000, timing.flap_max));
   timing.flap_window = seconds{from->integer_or("flap_window_s", 1, 86'400, 60)};
+  timing.startup_listen = understudy::read_startup_listen(
+      *from, out.safety == safety::heartbeat || !out.hooks.fence.empty());
   out.preempt = from->boolean_or("preempt", false);
   out.kernel_lifetime_s = static_cast<unsigned>(from->integer_or("kernel_lifetime_s", 0, 3600, 2));
   if (timing.lease < 3 * timing.heartbeat)
@@ -100,7 +103,8 @@ void read_node(const toml_reader& from, understudy::node_validator& checks,
   local.witness = from.boolean_or("witness", false);
   if (local.witness && from.has("interface"))
     from.fail("interface", "a witness holds no address; remove this key or witness = true");
-  if (!local.witness && !from.has("interface")) from.fail("interface", "missing");
+  if (!local.witness && !from.has("interface") && !out.addresses.empty())
+    from.fail("interface", "missing");
   local.interface = node.interface;
   local.priority = static_cast<unsigned>(from.integer_or("priority", 1, 254, 100));
   out.nodes[node.name] = local;
@@ -128,9 +132,9 @@ config read_file(const toml_reader& root, const std::string& file,
   understudy::read_cluster_table(
       from, {"name", "profile", "insecure", "users", "anonymous", "http_hosts"},
       {"local", "lan", "wan"}, parsed.cluster);
+  read_hooks(from, parsed.hooks);
   read_vip(from, parsed);
   read_servers(from, parsed);
-  read_hooks(from, parsed.hooks);
   understudy::node_validator checks{parsed.cluster.insecure, {}};
   for (const auto& node : from.elements_of("node")) read_node(node, checks, own, parsed);
   validate_nodes(from, parsed);
@@ -149,6 +153,14 @@ understudy::result<config> parse(std::string_view text, const std::string& file)
 understudy::result<config> load(const std::string& file, const understudy::local_nodes& own) {
   return understudy::load_toml(file,
                                [&](const toml_reader& from) { return read_file(from, file, own); });
+}
+
+understudy::cluster_layout layout_of(const config& settings) {
+  auto layout = understudy::layout_of(settings.cluster);
+  layout.services = {{.name = group_name,
+                      .type = understudy::service_layout::kind::address,
+                      .uses_lease = settings.safety == safety::lease}};
+  return layout;
 }
 
 }  // namespace guard

@@ -7,6 +7,7 @@
 #include <understudy/config.hpp>
 
 #include "actors/active_passive/group.hpp"
+#include "actors/status/cluster_health.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/config/health_check.hpp"
 #include "runtime/ports/ip_prefix.hpp"
@@ -18,8 +19,13 @@
 
 namespace guard {
 
+/// The name of guard's active-passive group, used in the role supervisor's actor key and in metric
+/// labels.
+constexpr const char* group_name = "vip";
+
 struct node_settings {
-  std::string interface;  ///< The interface for the virtual IPs. Empty on a witness.
+  /// The interface for the virtual IPs. Empty on a witness, and optional without virtual IPs.
+  std::string interface;
   unsigned priority = 100;
   bool witness = false;
   /// The endpoints for heartbeats: `address`, then the optional `second_address`.
@@ -32,7 +38,7 @@ struct hook_settings {
   std::vector<std::string> active;   ///< Runs when the node becomes active.
   std::vector<std::string> passive;  ///< Runs when the node becomes passive, also at startup.
   std::vector<std::string> fault;    ///< Runs when the node becomes ineligible.
-  std::vector<std::string> fence;  ///< Runs before a takeover to fence the previously active node.
+  std::vector<std::string> fence;    ///< Runs before a takeover to stop a node that may be active.
   std::chrono::milliseconds timeout{5000};
 };
 
@@ -50,5 +56,7 @@ struct config {
 
 understudy::result<config> load(const std::string& file, const understudy::local_nodes& own = {});
 understudy::result<config> parse(std::string_view text, const std::string& file);
+/// Returns the nodes and the group of `settings`, from which the verdict is derived.
+understudy::cluster_layout layout_of(const config& settings);
 
 }  // namespace guard

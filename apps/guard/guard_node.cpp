@@ -2,7 +2,6 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
-#include "actors/health/health_checker.hpp"
 #include "actors/node/cluster_id_actor.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "actors/status/admin_actor.hpp"
@@ -10,11 +9,11 @@
 #include "apps/cli/host/node_assembly.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/datagram_network.hpp"
-#include "apps/guard/hook_runner.hpp"
+#include "apps/guard/hook_commands.hpp"
 #include "apps/guard/key_exchange.hpp"
+#include "apps/guard/no_addresses.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/config/node_endpoints.hpp"
-#include "runtime/live/live_executor.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -46,7 +45,8 @@ class guard_node final : public understudy::node_assembly {
       : settings_(settings),
         name_(name),
         local_(settings.nodes.at(name)),
-        listeners_(local_.paths) {
+        listeners_(local_.paths),
+        hooks_(std::make_shared<hook_commands>(settings, name)) {
     listeners_.front() = understudy::listen_endpoint(*settings.cluster.find_node(name));
     // A witness never holds the virtual IPs and therefore needs no health checks.
     if (local_.witness) settings_.checks.clear();
@@ -56,7 +56,7 @@ class guard_node final : public understudy::node_assembly {
     if (keys_) keys_->stop();
     if (network_) network_->stop();
     vip_.reset();
-    hook_executor_->finish();
+    hooks_->finish();
   }
 
   // A node that cannot resolve a running peer would not hear the peer, and both would be active.
@@ -87,6 +87,10 @@ class guard_node final : public understudy::node_assembly {
 
   understudy::status prepare(const node_ptr& node) override {
     if (local_.witness) return understudy::done{};
+    if (local_.interface.empty()) {
+      vip_ = std::make_shared<no_addresses>();
+      return understudy::done{};
+    }
     auto opened = understudy::open_vip_manager(
         *node, {local_.interface, settings_.addresses, settings_.kernel_lifetime_s});
     if (!opened) return opened.error();
@@ -112,6 +116,10 @@ class guard_node final : public understudy::node_assembly {
         std::make_shared<understudy::admin_api>(node, std::vector{understudy::service{group_name}});
     api->add_action("/api/v1/handover",
                     [node] { return post_to_group(node, ap::handover_command{}); });
+    api->add_action("/api/v1/takeover",
+                    [node] { return post_to_group(node, ap::takeover_command{}); });
+    api->add_action("/api/v1/takeover/without-fence",
+                    [node] { return post_to_group(node, ap::takeover_command{true}); });
     api->add_action("/api/v1/maintenance/on",
                     [node] { return post_to_group(node, ap::maintenance_changed{true}); });
     api->add_action("/api/v1/maintenance/off",
@@ -143,14 +151,15 @@ class guard_node final : public understudy::node_assembly {
     understudy::post(role_supervisor_, ap::selection_changed{selection_});
   }
 
-  caf::actor start_role_supervisor(caf::actor_system& system, const node_ptr& node) {
+  caf::actor start_role_supervisor(caf::actor_system& system, const node_ptr& node,
+                                   ap::group group) {
     std::lock_guard lock{selection_mutex_};
-    auto group = make_group(node);
+    group.vip = vip_;
     group.initial_selection = selection_;
     return role_supervisor_ = ap::spawn_role_supervisor(system, node, std::move(group));
   }
 
-  ap::group make_group(const node_ptr& node) const {
+  ap::group make_group() const {
     ap::group result;
     result.name = group_name;
     result.safety = settings_.safety;
@@ -158,19 +167,14 @@ class guard_node final : public understudy::node_assembly {
     result.priority = local_.priority;
     result.preempt = settings_.preempt;
     result.witness = local_.witness;
-    result.vip = vip_;
-    result.fence = make_fence(node, settings_, hook_executor_);
-    result.listener = hook_runner_;
+    for (const auto& [name, other] : settings_.nodes)
+      if (other.witness) result.witnesses.push_back(understudy::node_id_of(name));
     result.node_table = node_table_;
     return result;
   }
 
   understudy::dashboard_settings make_dashboard() const {
-    understudy::dashboard_settings result{understudy::layout_of(settings_.cluster),
-                                          settings_.cluster.uses_tls()};
-    result.layout.services = {{.name = group_name,
-                               .type = understudy::service_layout::kind::address,
-                               .uses_lease = settings_.safety == ap::safety::lease}};
+    understudy::dashboard_settings result{layout_of(settings_), settings_.cluster.uses_tls()};
     result.node_table = node_table_;
     result.root_supervisor = root_children_;
     return result;
@@ -182,20 +186,12 @@ class guard_node final : public understudy::node_assembly {
     understudy::supervisor_spec spec;
     spec.name = "node " + name_;
     spec.strategy = understudy::strategy::rest_for_one;
-    spec.children.push_back(
-        {.name = "hook runner", .start = [this, node](caf::actor_system& system) {
-           hook_runner_ = spawn_hook_runner(system, node, settings_, hook_executor_);
-           return hook_runner_;
-         }});
-    if (!settings_.checks.empty())
-      spec.children.push_back({.name = "checker", .start = [this, node](caf::actor_system& system) {
-                                 return understudy::spawn_checker(system, node, prober_,
-                                                                  settings_.checks, hook_runner_);
-                               }});
-    spec.children.push_back(
-        {.name = "role supervisor", .start = [this, node](caf::actor_system& system) {
-           return start_role_supervisor(system, node);
-         }});
+    spec.children = ap::guarded_group_children(
+        node, make_group(),
+        {settings_.checks, prober_, hooks_->configured(), settings_.hooks.timeout, hooks_},
+        [this, node](caf::actor_system& system, ap::group group) {
+          return start_role_supervisor(system, node, std::move(group));
+        });
     spec.children.push_back({.name = "cluster id", .start = [node](caf::actor_system& system) {
                                return understudy::spawn_cluster_id_actor(system, node);
                              }});
@@ -222,16 +218,12 @@ class guard_node final : public understudy::node_assembly {
   caf::actor role_supervisor_;  ///< Guarded by `selection_mutex_`.
   /// Adds and removes the virtual IPs. Null on a witness, which never becomes active.
   std::shared_ptr<understudy::vip_manager> vip_;
-  std::shared_ptr<understudy::live_executor> hook_executor_ =
-      std::make_shared<understudy::live_executor>();
+  std::shared_ptr<hook_commands> hooks_;
   std::shared_ptr<understudy::prober> prober_ = std::make_shared<understudy::live_prober>();
   std::shared_ptr<understudy::node_status_table> node_table_ =
       std::make_shared<understudy::node_status_table>();
   std::shared_ptr<understudy::child_registry> root_children_ =
       std::make_shared<understudy::child_registry>();
-  /// The running hook runner. When the hook runner restarts, the actors that use this handle
-  /// restart afterwards.
-  caf::actor hook_runner_;
 };
 
 }  // namespace

@@ -8,9 +8,10 @@ struct cli_options {
   understudy::run_options run;
   understudy::certs_options certs;
   understudy::users_options users;
-  std::string maintenance_node;
+  std::string node;
   std::string maintenance;
   bool json = false;
+  bool without_fence = false;
 };
 
 void add_commands(understudy::command_parser& parser, cli_options& cli) {
@@ -19,14 +20,21 @@ void add_commands(understudy::command_parser& parser, cli_options& cli) {
       ->required();
   auto* status = parser.add_command("status", "Show the status of every node");
   status->add_flag("--json", cli.json, "Print JSON");
-  status->footer("The exit code is 0 if a node is active, otherwise 1.");
+  status->footer("The exit code is 0 if exactly one node is active, otherwise 1.");
   parser.add_command("handover", "Move the addresses to the highest-ranked passive node");
+  auto* takeover = parser.add_command(
+      "takeover",
+      "Let a node that has not heard its peers since its start fence them and take over");
+  takeover->add_option("-n,--node", cli.node, "The node that waits")->required();
+  takeover->add_flag(
+      "--without-fence", cli.without_fence,
+      "Do not fence the silent nodes, because you have made sure that they are down");
   parser.add_command("check", "Validate the configuration and print a summary");
   parser.add_certs_command(cli.certs);
   parser.add_users_command(cli.users);
   auto* maintenance = parser.add_command(
       "maintenance", "Turn maintenance mode on or off; a node in maintenance cannot be active");
-  maintenance->add_option("-n,--node", cli.maintenance_node, "The node to change")->required();
+  maintenance->add_option("-n,--node", cli.node, "The node to change")->required();
   maintenance->add_option("STATE", cli.maintenance, "on or off")
       ->required()
       ->check(CLI::IsMember({"on", "off"}));
@@ -56,9 +64,10 @@ int dispatch(const understudy::command_parser& parser, cli_options& cli) {
   if (parser.is_selected("run")) return guard::run(*settings, cli.run);
   if (parser.is_selected("status")) return guard::show_status(*settings, cli.json);
   if (parser.is_selected("handover")) return guard::hand_over(*settings);
+  if (parser.is_selected("takeover"))
+    return guard::take_over(*settings, cli.node, cli.without_fence);
   if (parser.is_selected("maintenance"))
-    return guard::post_to_node(*settings, cli.maintenance_node,
-                               "/api/v1/maintenance/" + cli.maintenance);
+    return guard::post_to_node(*settings, cli.node, "/api/v1/maintenance/" + cli.maintenance);
   return guard::print_config_summary(*settings);
 }
 

@@ -1,4 +1,5 @@
 #include "actors/replica/reporting.hpp"
+#include "actors/status/verdict.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/output.hpp"
@@ -10,8 +11,11 @@
 #include <capnp/message.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <chrono>
-#include <cstdio>
+#include <functional>
+#include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -27,61 +31,131 @@ constexpr std::chrono::milliseconds admin_timeout{2500};
 constexpr std::chrono::milliseconds handover_timeout{3000};
 constexpr std::chrono::milliseconds handover_poll_interval{50};
 
-/// The result of asking one node for its status.
-struct node_report {
-  bool is_active = false;
-  std::string row;   ///< The node's line in the status table.
-  std::string json;  ///< The node's status, or the node's name and the error.
-};
+using understudy::message::Role;
 
-node_report query(const config& settings, const understudy::node_config& node) {
-  capnp::MallocMessageBuilder arena;
-  auto response = arena.initRoot<understudy::message::ClusterStatus::Node>();
-  if (const auto queried = understudy::query_node_status(settings.cluster, node, response);
-      !queried)
-    return {false,
-            fmt::format("{:12}  unreachable  {}\n", node.name,
-                        understudy::printable(queried.error().text)),
-            understudy::make_json<understudy::message::UnreachableNode>([&](auto out) {
-              out.setNode(node.name);
-              out.setError(queried.error().text);
-            })};
-  const auto status = response.asReader().getStatus();
-  node_report report{false, "", understudy::to_json(status)};
-  for (const auto group : status.getServices()) {
-    report.is_active |= group.getRole() == understudy::message::Role::ACTIVE;
-    report.row += fmt::format("{:12}  {:11}  {:<6}  {}\n", node.name,
-                              understudy::role_name(group.getRole()), group.getEpoch(),
-                              group.getLeader().size() == 0 ? "none" : group.getLeader().cStr());
-    if (group.getReason().startsWith("cannot authenticate"))
-      report.row += fmt::format("{:12}  {}\n", "", understudy::printable(group.getReason().cStr()));
+/// The result of asking one node for its status.
+class node_report {
+ public:
+  node_report(const config& settings, const understudy::node_config& node) : name_(node.name) {
+    auto response = arena_->initRoot<understudy::message::ClusterStatus::Node>();
+    if (const auto queried = understudy::query_node_status(settings.cluster, node, response))
+      status_ = response.asReader().getStatus();
+    else
+      error_ = queried.error().text;
   }
-  if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
-    report.row += fmt::format("{:12}  {}\n", "", understudy::printable(warning.cStr()));
-  return report;
-}
+
+  understudy::node_observation observation() const { return {name_, status_}; }
+  bool is_active() const { return group().getRole() == Role::ACTIVE; }
+  /// Returns why the node could not take over or, if it is active, why it does not serve.
+  std::string obstacle() const { return status_ ? group().getObstacle().cStr() : error_; }
+
+  /// Returns the node's lines in the status table.
+  std::string rows() const {
+    using understudy::printable;
+    if (!status_) return fmt::format("{:12}  unreachable  {}\n", name_, printable(error_));
+    const auto own = group();
+    auto text =
+        fmt::format("{:12}  {:11}  {:<6}  {:12}  {}\n", name_, understudy::role_name(own.getRole()),
+                    own.getEpoch(), own.getLeader().size() == 0 ? "none" : own.getLeader().cStr(),
+                    printable(reason()));
+    if (const auto warning = status_->getCertificate().getWarning(); warning.size() > 0)
+      text += fmt::format("{:12}  {}\n", "", printable(warning.cStr()));
+    return text;
+  }
+
+  /// Returns the node's status, or the node's name and the error.
+  std::string json() const {
+    if (status_) return understudy::to_json(*status_);
+    return understudy::make_json<understudy::message::UnreachableNode>([this](auto out) {
+      out.setNode(name_);
+      out.setError(error_);
+    });
+  }
+
+ private:
+  understudy::message::ServiceStatus::Reader group() const {
+    if (!status_ || status_->getServices().size() == 0) return {};
+    return status_->getServices()[0];
+  }
+
+  std::string reason() const {
+    if (group().hasObstacle()) return obstacle();
+    return group().getRole() == Role::PASSIVE ? "ready to take over" : group().getReason().cStr();
+  }
+
+  std::string name_;
+  std::unique_ptr<capnp::MallocMessageBuilder> arena_ =
+      std::make_unique<capnp::MallocMessageBuilder>();
+  std::optional<understudy::message::NodeStatus::Reader> status_;  ///< Points into `arena_`.
+  std::string error_;
+};
 
 /// Returns the node that reports itself as active, or null if no node does.
 const understudy::node_config* find_active_node(const config& settings) {
   for (const auto& node : settings.cluster.nodes)
-    if (query(settings, node).is_active) return &node;
+    if (node_report{settings, node}.is_active()) return &node;
   return nullptr;
+}
+
+/// Polls `is_done` until it returns true. Returns false if `timeout` passes first.
+bool await(std::chrono::nanoseconds timeout, const std::function<bool()>& is_done) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (!is_done()) {
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(handover_poll_interval);
+  }
+  return true;
+}
+
+/// Waits for the hook `active` of `node`, which has just become active, and prints `success`.
+int await_hook(const config& settings, const understudy::node_config& node,
+               const std::string& success) {
+  std::string problem;
+  const auto serves = [&] {
+    const node_report report{settings, node};
+    if (report.is_active()) problem = report.obstacle();
+    return report.is_active() && problem.empty();
+  };
+  // The hook may have to wait for the hook of the previous role.
+  if (!await(handover_timeout + settings.hooks.timeout * 2, serves))
+    return understudy::report_failure(success + ", but " +
+                                      (problem.empty() ? "is no longer active" : problem));
+  understudy::print_line("{}", success);
+  return exit_ok;
+}
+
+std::string verdict_lines(const config& settings, const std::vector<node_report>& reports) {
+  std::vector<understudy::node_observation> observations;
+  for (const auto& each : reports)
+    if (auto seen = each.observation(); settings.cluster.find_node(seen.name)->admin.port != 0)
+      observations.push_back(std::move(seen));
+  const auto layout = layout_of(settings);
+  std::string text;
+  for (const auto& each : findings_of(understudy::assess_cluster(layout, observations))) {
+    const bool is_warning = !text.empty() && each.level == understudy::health_level::healthy;
+    text += fmt::format("{}: {}\n", is_warning ? "warning" : name_of(each.level),
+                        understudy::printable(each.reason));
+    if (!each.next_step.empty())
+      text += fmt::format("  next step: {}\n", understudy::printable(each.next_step));
+  }
+  return text;
 }
 
 }  // namespace
 
 int show_status(const config& settings, bool json) {
-  bool any_active = false;
-  std::string rows = fmt::format("{:12}  {:11}  {:6}  ACTIVE\n", "NODE", "ROLE", "EPOCH");
+  std::vector<node_report> reports;
+  std::string rows =
+      fmt::format("{:12}  {:11}  {:6}  {:12}  REASON\n", "NODE", "ROLE", "EPOCH", "ACTIVE");
   std::string objects;
   for (const auto& node : settings.cluster.nodes) {
-    const auto report = query(settings, node);
-    any_active |= report.is_active;
-    rows += report.row;
-    objects += (objects.empty() ? "" : ",") + report.json;
+    const auto& report = reports.emplace_back(settings, node);
+    rows += report.rows();
+    objects += (objects.empty() ? "" : ",") + report.json();
   }
-  understudy::print_document(json ? "[" + objects + "]\n" : rows);
-  return any_active ? exit_ok : exit_failed;
+  understudy::print_document(json ? "[" + objects + "]\n"
+                                  : rows + verdict_lines(settings, reports));
+  return std::ranges::count_if(reports, &node_report::is_active) == 1 ? exit_ok : exit_failed;
 }
 
 // Sends the request only to the active node. If every node received the request, the successor
@@ -92,17 +166,40 @@ int hand_over(const config& settings) {
   if (const auto exit_code = post_to_node(settings, previous->name, "/api/v1/handover");
       exit_code != exit_ok)
     return exit_code;
-  const auto deadline = std::chrono::steady_clock::now() + handover_timeout;
-  while (std::chrono::steady_clock::now() < deadline) {
-    if (const auto* current = find_active_node(settings);
-        current != nullptr && current != previous) {
-      understudy::print_line("{} took over from {}", current->name, previous->name);
-      return exit_ok;
-    }
-    std::this_thread::sleep_for(handover_poll_interval);
-  }
-  return understudy::report_failure("no node took over from " + previous->name +
-                                    "; run guard status to see the roles of the other nodes");
+  const understudy::node_config* current = nullptr;
+  const auto has_moved = [&] {
+    current = find_active_node(settings);
+    return current != nullptr && current != previous;
+  };
+  if (!await(handover_timeout, has_moved))
+    return understudy::report_failure("no node took over from " + previous->name +
+                                      "; run guard status to see the roles of the other nodes");
+  return await_hook(settings, *current, current->name + " took over from " + previous->name);
+}
+
+int take_over(const config& settings, const std::string& name, bool without_fence) {
+  const auto* node = settings.cluster.find_node(name);
+  if (node == nullptr)
+    return understudy::usage_error(understudy::unknown_node_message(settings.cluster, name));
+  if (without_fence && settings.hooks.fence.empty())
+    return understudy::usage_error("--without-fence: " + settings.cluster.file +
+                                   " has no hook fence; omit this option");
+  if (const auto* active = find_active_node(settings); active != nullptr && active != node)
+    return understudy::report_failure(active->name + " is active; repair the network between " +
+                                      "the nodes, or run guard handover");
+  if (const auto exit_code = post_to_node(
+          settings, name, without_fence ? "/api/v1/takeover/without-fence" : "/api/v1/takeover");
+      exit_code != exit_ok)
+    return exit_code;
+  const auto fences = settings.hooks.fence.empty() ? 0 : std::ssize(settings.nodes) - 1;
+  const auto timeout =
+      handover_timeout + settings.timing.heartbeat_timeout() * 2 + settings.hooks.timeout * fences;
+  if (await(timeout, [&] { return node_report{settings, *node}.is_active(); }))
+    return await_hook(settings, *node, name + " took over");
+  const auto obstacle = node_report{settings, *node}.obstacle();
+  return understudy::report_failure(name + " has not taken over" +
+                                    (obstacle.empty() ? "" : ": " + obstacle) +
+                                    "; run guard status to see the next step");
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {
@@ -127,8 +224,8 @@ int print_config_summary(const config& settings) {
   std::string addresses;
   for (const auto& each : settings.addresses)
     addresses += (addresses.empty() ? "" : ", ") + to_string(each);
-  understudy::print_line("{} is valid: {} on one of the nodes {}", settings.cluster.file, addresses,
-                         names);
+  understudy::print_line("{} is valid: {} on one of the nodes {}", settings.cluster.file,
+                         addresses.empty() ? "no addresses, only the hooks" : addresses, names);
   return exit_ok;
 }
 

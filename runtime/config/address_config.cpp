@@ -30,6 +30,15 @@ std::vector<ip_prefix> read_addresses(const toml_reader& from) {
   return addresses;
 }
 
+std::chrono::milliseconds read_startup_listen(const toml_reader& from, bool applies) {
+  if (!applies && from.has("startup_listen_ms"))
+    from.fail("startup_listen_ms",
+              "has no effect here, because a starting node needs the lease; remove this key");
+  if (!applies) return {};
+  return std::chrono::milliseconds{
+      from.integer_or("startup_listen_ms", 0, 3'600'000, address_config{}.startup_listen.count())};
+}
+
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
                             const std::vector<node_config>& nodes) {
   const auto check = [&](const std::string& node, const std::string& key, const endpoint& bound) {
@@ -51,6 +60,7 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
 address_config read_address_group(const toml_reader& from, const timing& timings) {
   address_config config{default_group(timings, address_lease_heartbeats), read_addresses(from)};
   read_group(from, config);
+  config.startup_listen = read_startup_listen(from, !config.uses_lease);
   config.kernel_lifetime_s = static_cast<unsigned>(
       from.integer_or("kernel_lifetime_s", 0, 3600, config.kernel_lifetime_s));
   config.announce_interval = std::chrono::seconds{

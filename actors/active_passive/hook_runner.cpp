@@ -1,0 +1,234 @@
+#include "actors/active_passive/hook_runner.hpp"
+
+#include <understudy/actor.hpp>
+
+#include "actors/client/service_client.hpp"
+#include "actors/health/health_checker.hpp"
+#include "runtime/metrics.hpp"
+#include "runtime/node/notice_board.hpp"
+
+#include <caf/actor_system.hpp>
+
+#include <map>
+#include <utility>
+
+namespace understudy::active_passive {
+
+namespace {
+
+/// Asks the hook runner to fence a node for the candidate `receiver`.
+struct fence_order {
+  fence_request request;
+  caf::actor receiver;
+  fence_callback callback;
+};
+
+class hook_runner final : public node_actor {
+ public:
+  hook_runner(caf::actor_config& config, node_ptr node, const group& settings,
+              hooks_and_checks guard)
+      : node_actor(config, std::move(node)),
+        group_name_(settings.name),
+        guard_(std::move(guard)),
+        schedule_(settings.timing.heartbeat_timeout(),
+                  std::max(settings.timing.heartbeat_timeout(), guard_.hook_timeout) * 2) {
+    set_stop_handler([this] { proceed(); });
+  }
+
+  const char* name() const override { return "hook runner"; }
+
+  void on_exit() override {
+    node().notices->replace(name(), {});
+    guard_ = {};
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    publish();
+    return serve({}, {[this](const check_changed& change) { on_check_changed(change); },
+                      [this](const role_changed& change) { on_role_changed(change); },
+                      [this](const fence_order& order) { fence(order); },
+                      [this](const peer_ran_hook& other) {
+                        schedule_.repeat_active(node().name_of(other.peer) +
+                                                " may have run its hook active meanwhile");
+                        proceed();
+                      }});
+  }
+
+ private:
+  template <class Message>
+  void tell_group(Message message) {
+    post(node().registry->find(replica_key(group_name_)), std::move(message));
+  }
+
+  void on_check_changed(const check_changed& change) {
+    node().ports.log->write(
+        severity::event, "check " + change.target + " is " + understudy::to_string(change.state) +
+                             (change.reason.empty() ? "" : ": " + change.reason));
+    check_errors_[change.target] =
+        change.state == check_state::up ? "" : "check " + change.target + ": " + change.reason;
+    report_health();
+  }
+
+  void report_health() {
+    if (check_errors_.size() < guard_.checks.size()) return;
+    for (const auto& [target, error] : check_errors_)
+      if (!error.empty()) return tell_group(health_changed{error});
+    tell_group(health_changed{});
+  }
+
+  void on_role_changed(const role_changed& change) {
+    update_role_metrics(*node().metrics, change);
+    // The role supervisor has started, or restarted, after the checks had their results.
+    if (change.cause == obstacle_kind::checks_pending) report_health();
+    schedule_.on_role_changed(change);
+    proceed();
+  }
+
+  /// Starts the hook that is due, and reports the state.
+  void proceed() {
+    if (is_stopping() && schedule_.retry_at()) return quit();
+    if (const auto call = schedule_.start_next(now())) {
+      if (guard_.hooks.contains(call->kind))
+        guard_.executor->run(*call, handle(), [this, kind = call->kind](const std::string& error) {
+          on_hook_ended(kind, error);
+        });
+      else
+        schedule_.on_ended({}, now());
+    }
+    if (is_stopping() && !schedule_.running()) return quit();
+    publish();
+  }
+
+  void on_hook_ended(hook_kind kind, const std::string& error) {
+    if (kind == hook_kind::active) ++active_runs_;
+    if (!error.empty()) record_failure(kind, error);
+    schedule_.on_ended(error, now());
+    proceed();
+    await_retry();
+  }
+
+  void await_retry() {
+    const auto due = schedule_.retry_at();
+    if (!due || is_stopping()) return;
+    after(*due - now(), [this, due] {
+      if (schedule_.retry_at() != due) return;
+      proceed();
+      await_retry();  // The timer may have fired early.
+    });
+  }
+
+  /// Runs one fence at a time. A candidate may give up while its fence runs, and the fences of its
+  /// later attempts must not queue up and stop a node that has long recovered.
+  void fence(const fence_order& order) {
+    const auto reply = [order](const std::string& error) {
+      post(order.receiver,
+           task{[callback = order.callback, error] { callback(error.empty(), error); }});
+    };
+    if (std::exchange(is_fencing_, true)) return reply("an earlier fence is still running");
+    const auto& request = order.request;
+    guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
+                         handle(), [this, reply](const std::string& error) {
+                           is_fencing_ = false;
+                           if (!error.empty()) record_failure(hook_kind::fence, error);
+                           reply(error);
+                         });
+  }
+
+  metrics::counter failure_counter(hook_kind kind) {
+    return node().metrics->make_counter("understudy_vip_hook_failures_total",
+                                        "Runs of a hook that failed or timed out",
+                                        {{"group", group_name_}, {"hook", to_string(kind)}});
+  }
+
+  void record_failure(hook_kind kind, const std::string& error) {
+    node().ports.log->write(severity::warning, "hook_failed",
+                            {{"hook", to_string(kind)}, {"reason", error}});
+    failure_counter(kind).add();
+  }
+
+  void publish() {
+    const auto& wanted = schedule_.wanted();
+    const bool is_failing = !schedule_.last_error().empty();
+    for (const auto kind : guard_.hooks) {
+      failure_counter(kind);
+      if (kind == hook_kind::fence) continue;
+      node()
+          .metrics
+          ->make_gauge("understudy_vip_hook_failing", "1 while a failed hook is being retried",
+                       {{"group", group_name_}, {"hook", to_string(kind)}})
+          .set(is_failing && wanted->kind == kind ? 1 : 0);
+    }
+    if (!wanted) return;
+    const auto hook = "the hook " + to_string(wanted->kind);
+    const auto text = is_failing ? hook + " fails on " + node().name + ": " + schedule_.last_error()
+                                 : hook + " has not ended yet";
+    std::vector<notice> notices;
+    if (is_failing)
+      notices.push_back(
+          {text, "repair the hook, which is retried; its output is in the log of " + node().name});
+    node().notices->replace(name(), std::move(notices));
+    if (!guard_.hooks.contains(hook_kind::active)) return;
+    tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});
+    if (wanted->kind == hook_kind::active)
+      tell_group(workload_changed{wanted->epoch, schedule_.state(), text});
+  }
+
+  std::string group_name_;
+  hooks_and_checks guard_;
+  rules::hook_schedule schedule_;
+  /// For each check that has a result, the failure or an empty string.
+  std::map<std::string, std::string> check_errors_;
+  std::uint64_t active_runs_ = 0;  ///< The runs of the hook `active` that have ended.
+  bool is_fencing_ = false;
+};
+
+/// The probe of the lease file costs one sync, so it is much rarer than a heartbeat: once per
+/// second with the profile `local`.
+constexpr int heartbeats_per_disk_probe = 50;
+
+/// Connects `settings` to the checks and hooks of `guard`, which `runner` executes.
+group with_hook_runner(group settings, const hooks_and_checks& guard, const caf::actor& runner) {
+  settings.listener = runner;
+  settings.reports_obstacles = true;
+  settings.timing.disk_probe_interval = settings.timing.heartbeat * heartbeats_per_disk_probe;
+  if (guard.hooks.contains(hook_kind::active)) settings.timing.hook_timeout = guard.hook_timeout;
+  if (!guard.checks.empty()) settings.pending_checks = "the checks have no result yet";
+  if (guard.hooks.contains(hook_kind::fence))
+    settings.fence = [runner](const fence_request& request, caf::actor receiver,
+                              fence_callback callback) {
+      post(runner, fence_order{request, std::move(receiver), std::move(callback)});
+    };
+  return settings;
+}
+
+}  // namespace
+
+std::vector<child_spec> guarded_group_children(
+    const node_ptr& node, group settings, hooks_and_checks guard,
+    std::function<caf::actor(caf::actor_system&, group)> spawn_group) {
+  // When the hook runner restarts, the actors that use this handle restart afterwards.
+  const auto runner = std::make_shared<caf::actor>();
+  std::vector<child_spec> children;
+  children.push_back({.name = "hook runner",
+                      .start =
+                          [node, settings, guard, runner](caf::actor_system& system) {
+                            return *runner = system.spawn<hook_runner>(node, settings, guard);
+                          },
+                      // The running hook, and then the hook of the last role.
+                      .drain_timeout = guard.hook_timeout * 2 + std::chrono::seconds{1}});
+  if (!guard.checks.empty())
+    children.push_back(
+        {.name = "checker", .start = [node, guard, runner](caf::actor_system& system) {
+           return spawn_checker(system, node, guard.prober, guard.checks, *runner);
+         }});
+  children.push_back({.name = "role supervisor",
+                      .start = [settings, guard, runner,
+                                spawn = std::move(spawn_group)](caf::actor_system& system) {
+                        return spawn(system, with_hook_runner(settings, guard, *runner));
+                      }});
+  return children;
+}
+
+}  // namespace understudy::active_passive

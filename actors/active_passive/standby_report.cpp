@@ -1,0 +1,99 @@
+#include "actors/active_passive/standby_report.hpp"
+
+#include "runtime/metrics.hpp"
+#include "runtime/node/notice_board.hpp"
+
+#include <utility>
+
+namespace understudy::active_passive {
+
+namespace {
+
+/// Returns the label `cause` of the metric understudy_vip_standby_blocked, or an empty string.
+std::string_view cause_label(obstacle_kind kind) {
+  switch (kind) {
+    case obstacle_kind::checks_pending:
+    case obstacle_kind::listening: return "starting";
+    case obstacle_kind::maintenance: return "maintenance";
+    case obstacle_kind::link: return "link";
+    case obstacle_kind::check: return "check";
+    case obstacle_kind::conflict: return "conflict";
+    case obstacle_kind::unheard_peer: return "unheard_peer";
+    case obstacle_kind::fence: return "fence";
+    case obstacle_kind::majority: return "majority";
+    default: return {};
+  }
+}
+
+std::string disk_notice_source(const group& settings) {
+  return "lease file of " + settings.name;
+}
+
+}  // namespace
+
+standby_report::standby_report(node_ptr node, group_ptr group)
+    : node_(std::move(node)), group_(std::move(group)) {}
+
+void standby_report::set_role(role current) {
+  role_ = current;
+  update_metrics();
+}
+
+void standby_report::set_obstacle(const obstacle& current) {
+  if (current.kind == obstacle_kind::unheard_peer && current != obstacle_)
+    log_event(node_->name + " does not take over: " + current.reason + "; " + current.next_step);
+  obstacle_ = current;
+  update_metrics();
+}
+
+void standby_report::set_disk_error(const std::string& error) {
+  if (error == disk_error_) return;
+  const bool was_failing = !std::exchange(disk_error_, error).empty();
+  update_metrics();
+  if (error.empty()) {
+    log_event(node_->name + " can write the lease file again");
+    return node_->notices->replace(disk_notice_source(*group_), {});
+  }
+  if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
+  // Without a lease, the file only keeps the epoch and the maintenance mode across a restart.
+  node_->notices->replace(
+      disk_notice_source(*group_),
+      {{.reason = node_->name + " cannot write the lease file of " + group_->name + ": " + error,
+        .next_step = "free some space on " + node_->name + ", or repair its data directory",
+        .is_warning = group_->safety == safety::heartbeat}});
+}
+
+void standby_report::withdraw() {
+  if (const auto node = std::exchange(node_, nullptr); node && !disk_error_.empty())
+    node->notices->replace(disk_notice_source(*group_), {});
+}
+
+void standby_report::log_event(const std::string& text) {
+  node_->ports.log->write(severity::event, group_->name + ": " + text);
+}
+
+void standby_report::update_metrics() {
+  if (!group_->reports_obstacles) return;
+  auto& registry = *node_->metrics;
+  const metrics::labels labels{{"group", group_->name}};
+  registry
+      .make_gauge("understudy_vip_lease_file_failing",
+                  "1 while this node cannot write its lease file", labels)
+      .set(disk_error_.empty() ? 0 : 1);
+  const bool has_standby = node_->nodes().size() > group_->witnesses.size() + 1;
+  if (!has_standby || group_->witness || !group_->selector_name.empty()) return;
+  const bool is_active = role_ == role::active;
+  registry
+      .make_gauge("understudy_vip_standby_ready",
+                  "1 when this node is not active and could take over", labels)
+      .set(is_active || role_ == role::ineligible || obstacle_ ? 0 : 1);
+  for (const auto* cause : {"starting", "maintenance", "link", "check", "conflict", "unheard_peer",
+                            "fence", "majority"})
+    registry
+        .make_gauge("understudy_vip_standby_blocked",
+                    "1 while this cause keeps the node from taking over",
+                    {{"group", group_->name}, {"cause", cause}})
+        .set(!is_active && cause_label(obstacle_.kind) == cause ? 1 : 0);
+}
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,37 @@
+#pragma once
+/// Tells the operator whether this node of an active-passive group could take over, through the
+/// log, the metrics and the node's notices. Owned by the role supervisor.
+
+#include "actors/active_passive/group.hpp"
+#include "actors/active_passive/roles.hpp"
+
+#include <string>
+
+namespace understudy::active_passive {
+
+class standby_report {
+ public:
+  standby_report(node_ptr node, group_ptr group);
+
+  void set_role(role current);
+  /// Records what keeps the node from taking over. Logs a wait that may need the operator.
+  void set_obstacle(const obstacle& current);
+  /// Records why the lease file cannot be written. An empty `error` means that the disk works.
+  void set_disk_error(const std::string& error);
+  /// Removes the notices, and releases the node. No other function may be called afterwards.
+  void withdraw();
+
+  const obstacle& current_obstacle() const { return obstacle_; }
+
+ private:
+  void update_metrics();
+  void log_event(const std::string& text);
+
+  node_ptr node_;
+  group_ptr group_;
+  role role_ = role::passive;
+  obstacle obstacle_;
+  std::string disk_error_;
+};
+
+}  // namespace understudy::active_passive

@@ -1,0 +1,35 @@
+#pragma once
+/// Runs the user's hooks as child processes, outside the event loop.
+
+#include "actors/active_passive/hook_runner.hpp"
+#include "apps/guard/guard_config.hpp"
+#include "runtime/live/live_executor.hpp"
+
+#include <set>
+#include <string>
+
+namespace guard {
+
+class hook_commands final : public understudy::active_passive::hook_executor {
+ public:
+  /// Runs the hooks of `settings` for the node with the name `node`.
+  hook_commands(const config& settings, std::string node);
+
+  void run(const understudy::active_passive::hook_call& call, caf::actor receiver,
+           callback on_done) override;
+  /// Returns the hooks that have a command.
+  std::set<understudy::active_passive::hook_kind> configured() const;
+  /// Waits for the running hooks. No hook may be started afterwards.
+  void finish() { executor_.finish(); }
+
+ private:
+  const std::vector<std::string>& arguments_of(understudy::active_passive::hook_kind kind) const;
+
+  hook_settings hooks_;
+  std::string node_;
+  std::string addresses_;  ///< The virtual IPs, separated by spaces.
+  /// Separate from the node's executor, so that no hook delays a write of the lease file.
+  understudy::live_executor executor_;
+};
+
+}  // namespace guard

@@ -9,7 +9,7 @@ CLUSTER ?= demo.toml
 PREFIX ?= /usr/local
 # With ON, `make build` and `make test` treat warnings as errors.
 WERROR ?= ON
-PROGRAMS = kv auction orders chat counter embedded tags throttle guard balance lab
+PROGRAMS = kv auction orders chat counter embedded tags throttle workers guard balance lab
 
 # Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
 # adds the dependencies of the tests and the development tools.

@@ -2,7 +2,7 @@ add_subdirectory(cli)
 if(NOT PROJECT_IS_TOP_LEVEL)  # The names of the programs could collide with those of a parent project.
   return()
 endif()
-foreach(folder auction chat counter embedded kv lab orders tags throttle)
+foreach(folder auction chat counter embedded kv lab orders tags throttle workers)
   add_subdirectory(${folder})
 endforeach()
 if(UNDERSTUDY_DNS)

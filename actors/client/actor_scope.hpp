@@ -2,9 +2,9 @@
 /// Owns the jobs, node watches and children that one object of a plain actor has started, and ends
 /// them with the object (structured concurrency). Lives inside the actor's host.
 ///
-/// The callbacks of all three stay here, and arrive as tasks that only name them. They therefore
-/// obey the host's rules, such as a singleton's lease, and their captures are destroyed with the
-/// actor, on the event loop.
+/// The callbacks of all three stay here, and tasks of the host run them. The callbacks
+/// therefore obey the host's rules, such as a singleton's lease, and their captures are destroyed
+/// with the actor, on the event loop.
 
 #include <understudy/actor.hpp>
 

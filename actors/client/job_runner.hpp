@@ -1,6 +1,6 @@
 #pragma once
 /// The actor that runs the jobs of a node's plain actors (actor::run_job()). Each job gets a thread
-/// of its own from the executor, as an attempt of an effect does.
+/// from the executor, as an attempt of an effect does.
 ///
 /// The slots belong to the name of a plain actor, and not to one of its objects. Suppose that an
 /// actor starts a job that ignores its stop token, and then crashes, again and again. If each new
@@ -24,7 +24,7 @@
 
 namespace understudy::detail {
 
-/// The part of a job that its thread sees. That thread may outlive the actor system, so this struct
+/// The data that the thread of a job sees. That thread may outlive the actor system, so this struct
 /// refers to no actor.
 struct job_body {
   kj::Function<void(std::stop_token)> work;

@@ -5,38 +5,17 @@
 
 #include <understudy/plain_actor.hpp>
 
+#include "actors/testkit/alone_options.hpp"
 #include "actors/testkit/probe_state.hpp"
 
 #include <memory>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <vector>
 
 namespace understudy {
-
 class simulation;
-
-/// The surroundings in which `alone` starts a plain actor.
-struct alone_options {
-  /// The name of the actor's node.
-  std::string node = "a";
-  /// The other nodes of the cluster, all of which are reachable at first.
-  std::vector<std::string> other_nodes = {};
-  /// The virtual time that each job takes. See alone::set_job_duration().
-  duration job_duration = {};
-  /// What actor::start_context() returns.
-  singleton_context start = {};
-};
-
-/// Thrown by the function of `alone` during which the plain actor has failed. The text contains
-/// the actor's exception.
-class actor_failure : public std::runtime_error {
- public:
-  using std::runtime_error::runtime_error;
-};
-
-}  // namespace understudy
+}
 
 namespace understudy::detail {
 

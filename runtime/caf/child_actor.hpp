@@ -1,9 +1,9 @@
 #pragma once
 /// Runs an ordinary CAF actor as the child of an actor that handles only tasks.
 ///
-/// The child talks to a stand-in for its parent: a CAF actor that passes each message on to the
-/// parent as a task. The child's messages thus reach the parent as its timers do, and need no place
-/// in the parent's behavior. The stand-in also monitors the child, and ends with it.
+/// The child talks to a stand-in for the parent: a CAF actor that passes each message on to the
+/// parent as a task. The child's messages thus reach the parent as timers do, and need no place
+/// in the parent's behavior. The stand-in ends with the child, and reports why.
 
 #include "runtime/caf/version.hpp"
 
@@ -27,7 +27,7 @@ class child_actor {
   using factory = std::function<caf::actor(caf::actor_system& system, const caf::actor& parent)>;
   /// @internal The functions that run in the parent.
   struct callbacks {
-    std::function<void(caf::message&)> on_message;  ///< Receives what the child has sent.
+    std::function<void(caf::message&)> on_message;  ///< Receives each message of the child.
     /// Runs last. `failure` is empty if the child has quit normally, or after kill().
     std::function<void(const std::string& failure)> on_end;
   };
@@ -43,7 +43,7 @@ class child_actor {
   void send(Values&&... values) const {
     send_message(caf::make_message(std::forward<Values>(values)...));
   }
-  /// Ends the child after its current handler. The parent does not fail.
+  /// Ends the child after the current handler. The parent does not fail.
   void kill() const;
 
  private:

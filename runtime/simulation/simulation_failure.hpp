@@ -7,6 +7,7 @@
 
 namespace understudy {
 
+/// Reports a violation in a simulated run.
 struct simulation_failure : std::runtime_error {
   /// Creates a failure whose what() consists of `violation` and `timeline`.
   explicit simulation_failure(const std::string& violation, const std::string& timeline = {})

@@ -11,6 +11,7 @@ understudy_test(lab_test LABEL unit FOLDER lab LINK Threads::Threads PROGRAMS la
 understudy_test(compare_test LABEL sim FOLDER lab/compare LINK understudy::compare understudy::record_counter)
 understudy_test(orders_test LABEL sim FOLDER orders LINK understudy::testkit orders_schemas)
 understudy_test(throttle_test LABEL sim FOLDER throttle LINK understudy::testkit throttle_schemas)
+understudy_test(workers_test LABEL sim FOLDER workers LINK understudy::testkit workers_schemas)
 understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2 SOAK
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/start/lab.md)
 

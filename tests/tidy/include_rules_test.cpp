@@ -199,9 +199,9 @@ TEST(Includes, KeepPatternsIndependentOfEachOther) {
 }
 
 TEST(Includes, RestrictSampleProgramsToPublicHeaders) {
-  for (const std::string sample :
-       {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/", "apps/chat/",
-        "apps/embedded/", "apps/orders/", "apps/starter/", "apps/tags/", "apps/throttle/"}) {
+  for (const std::string sample : {"apps/auction/", "apps/balance/", "apps/counter/", "apps/kv/",
+                                   "apps/chat/", "apps/embedded/", "apps/orders/", "apps/starter/",
+                                   "apps/tags/", "apps/throttle/", "apps/workers/"}) {
     ASSERT_TRUE(
         std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(sample); }));
     expect_includes(

@@ -16,7 +16,10 @@
 #include <understudy/probe.hpp>
 
 #include "actors/testkit/actor_harness.hpp"
+#include "actors/testkit/alone_options.hpp"  // IWYU pragma: export
 #include "actors/testkit/entity_harness.hpp"
+
+#include <concepts>
 
 namespace understudy {
 
@@ -109,8 +112,8 @@ template <class T>
 class alone<T, detail::receiver_kind::actor> {
  public:
   /// Constructs the actor from `args` on the node with the name `node`, and runs its start().
-  template <class... Args>
-  explicit alone(std::string node, Args... args)
+  template <std::convertible_to<std::string> Name, class... Args>
+  explicit alone(Name node, Args... args)
       : alone(alone_options{.node = std::move(node)}, std::move(args)...) {}
   /// Like the previous constructor, as in `alone<T> pool{{.other_nodes = {"b", "c"}}}`.
   template <class... Args>

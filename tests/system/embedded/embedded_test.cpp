@@ -79,12 +79,31 @@ struct mask_asker : us::entity<Notes> {
   void on(Start::Reader) { send<Work>(us::ref<mask_reader>{}); }
 };
 
+std::atomic<unsigned> running_jobs{0};
+
+/// Each Item starts a job that waits for the gate, or for its stop token if the value is 1.
+struct job_starter : us::actor {
+  using requests = us::list<Item, Start>;
+
+  void on(Item::Reader item) {
+    const auto job = [obeys = item.getValue() == 1](const std::stop_token& stop) {
+      ++running_jobs;
+      eventually([&] { return obeys ? stop.stop_requested() : is_gate_open.load(); }, 300s);
+      --running_jobs;
+    };
+    if (!run_job(job, [] {})) throw us::rejected{"full"};
+  }
+  void on(Start::Reader, us::responder<Notes> client) {
+    (void)run_job([] { return std::stoi("x"); }, [client](int) { client.reply(); });
+  }
+};
+
 us::app embedded_app() {
   return {
       .name = "test",
       .services = {flows_service().add<tally>("tally").add<mask_asker>("asker").add<mask_reader>(
           "reader")},
-      .actors = {us::on_each_node<adder>("adder")}};
+      .actors = {us::on_each_node<adder>("adder"), us::on_each_node<job_starter>("starter")}};
 }
 
 class EmbeddedNode : public testing::Test {
@@ -214,6 +233,35 @@ TEST_F(EmbeddedNode, RunsEffectsWithTheSignalMaskOfTheProgram) {
   const auto blocked = reported.get();
   EXPECT_TRUE(::sigismember(&blocked, SIGUSR1));
   EXPECT_FALSE(::sigismember(&blocked, SIGTERM));
+}
+
+TEST_F(EmbeddedNode, WritesWhileJobsRunAndStopsThemWhenItStops) {
+  const auto node = start_ready(options_of('a'));
+  const us::ref<job_starter> starter{"a"};
+  const auto obey = [](auto item) { item.setValue(1); };
+  EXPECT_EQ(node->call<Start>(starter).wait().outcome(), us::outcome_kind::unknown)
+      << "the job's exception ends only the actor";
+  for (unsigned i = 0; i < job_starter::concurrency + 2; ++i)
+    ASSERT_TRUE(eventually([&] { return node->call<Item>(starter, obey).wait().done(); }));
+  ASSERT_TRUE(eventually([] { return running_jobs == job_starter::concurrency; }));
+  for (int i = 0; i < 20; ++i)
+    ASSERT_TRUE(
+        node->call<Item>(visits, [](auto item) { item.initPadding(1 << 20); }).wait().done());
+  EXPECT_EQ(running_jobs, job_starter::concurrency);
+  node->stop();
+  EXPECT_EQ(running_jobs, 0u);
+}
+
+TEST_F(EmbeddedNode, StopsAlthoughAJobIgnoresItsStopToken) {
+  is_gate_open = false;
+  auto node = start_ready(options_of('a'));
+  ASSERT_TRUE(node->call<Item>(us::ref<job_starter>{"a"}).wait().done());
+  ASSERT_TRUE(eventually([] { return running_jobs == 1; }));
+  node.reset();
+  EXPECT_EQ(running_jobs, 1u);
+  is_gate_open = true;
+  EXPECT_TRUE(eventually([] { return running_jobs == 0; }));
+  is_gate_open = false;
 }
 
 TEST_F(EmbeddedNode, IgnoresTheLocaleAndUmaskAndPassesNoDescriptorToAChild) {

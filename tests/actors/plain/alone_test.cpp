@@ -1,0 +1,69 @@
+// Tests the timeouts and failures of a plain actor in `alone`.
+#include "tests/actors/plain/puppet.hpp"
+
+namespace plain {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+using testing::ThrowsMessage;
+
+us::call_result<us::no_reply> call_b(lone_puppet& lone, const us::submit_options& options) {
+  std::optional<us::call_result<us::no_reply>> result;
+  lone.run([&](puppet& self) {
+    result = self.call<Play>(
+        us::ref<puppet>{"b"}, [](auto) {}, options);
+    result->then([&self](auto ended) { self.log(ended.error_message()); });
+  });
+  return *result;
+}
+
+TEST(AloneCalls, TimeOutIfTheProbeIsSilent) {
+  for (const auto& [timeout, expected] : {std::pair{1s, 1s}, {0s, 5s}, {20s, 20s}}) {
+    lone_puppet lone;
+    const auto result = call_b(lone, {.timeout = timeout});
+    lone.it.advance(expected - 1ms);
+    EXPECT_FALSE(result.completed());
+    lone.it.advance(1ms);
+    lone.it.probe(us::ref<puppet>{"b"}).expect<Play>().reply();  // Comes too late.
+    EXPECT_EQ(result.outcome(), us::outcome_kind::unknown);
+    EXPECT_THAT(lone.it.log_lines(), testing::ElementsAre(HasSubstr("timed out")));
+  }
+}
+
+TEST(AloneCalls, AreRejectedForAnInvalidTimeout) {
+  lone_puppet lone;
+  EXPECT_TRUE(call_b(lone, {.timeout = 1h}).rejected());
+  EXPECT_TRUE(lone.it.probe(us::ref<puppet>{"b"}).empty());
+}
+
+struct fragile : us::actor {
+  explicit fragile(std::string failing) : place(std::move(failing)) {}
+  void start() override {
+    fail_in("start");
+    after(1s, [this] { fail_in("timer"); });
+    watch_nodes([this](const std::string& name, us::node_change) { fail_in(name); });
+  }
+  void stop() override { fail_in("stop"); }
+  void fail_in(const std::string& here) const {
+    if (here == place) throw std::logic_error{"a bug in " + here};
+  }
+
+  std::string place;
+};
+
+TEST(AloneActor, ThrowsEachExceptionOfTheActorIntoTheTest) {
+  const auto live = [](const std::string& place) {
+    us::alone<fragile> it{"a", place};
+    it.advance(1s);
+    it.change_node("b", us::node_change::joined);
+    it.stop();
+  };
+  live("nowhere");
+  for (const std::string place : {"start", "timer", "b", "stop"})
+    EXPECT_THAT([&] { live(place); },
+                ThrowsMessage<us::actor_failure>(HasSubstr("a bug in " + place)));
+}
+
+}  // namespace
+}  // namespace plain

@@ -18,7 +18,7 @@ endif()
 
 # A page test needs private Linux namespaces. The test is skipped in a container that forbids
 # namespaces.
-foreach(page README start/first-service start/lab write/testing patterns/active-active patterns/active-passive patterns/conflicts
+foreach(page README start/first-service start/lab write/actors write/testing patterns/active-active patterns/active-passive patterns/conflicts
              patterns/dns patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy
              operate/monitoring operate/scaling operate/security)
   set(file docs/${page}.md)

@@ -40,7 +40,9 @@ class active_actor final : public role_base {
     } else {
       held_until_ = heartbeat_hold_deadline();
     }
-    if (group().on_activation) group().on_activation({epoch(), view().previous});
+    if (group().on_activation)
+      group().on_activation(
+          {epoch(), view().previous, handoff().handed_over && !view().previous.graceful});
     view().previous = {node().id, epoch(), false};
     acquire_addresses();
     dispatch_table table{
@@ -229,7 +231,10 @@ class active_actor final : public role_base {
     if (!local.selection.selected) step_down_gracefully(role::passive, local.selection.reason);
   }
 
-  void on_conditions_changed() override { check_eligibility(); }
+  void on_conditions_changed() override {
+    check_eligibility();
+    give_way_if_failing();
+  }
 
   void on_heartbeat(node_id from, const tracked_peer& peer) override {
     // A draining node stops extending the hold deadline if a higher-ranked peer becomes active.

@@ -84,6 +84,9 @@ struct previous_active {
 struct activation {
   understudy::epoch epoch;
   previous_active previous;
+  /// True if the previous node has handed over because of a local fault, such as a failing
+  /// workload.
+  bool has_previous_given_way = false;
 };
 
 struct group {

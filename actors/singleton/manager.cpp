@@ -4,6 +4,9 @@
 #include "actors/client/service_client.hpp"
 #include "actors/singleton/instance.hpp"
 #include "actors/singleton/keys.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/node/application_observer.hpp"
+#include "runtime/supervision/restart_report.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
@@ -14,9 +17,9 @@ namespace understudy::singletons {
 
 namespace {
 
+using active_passive::workload_state;
+
 constexpr restart_policy instance_restarts{};
-/// How long a node may not run the singleton after the instance has exceeded `instance_restarts`.
-constexpr duration crash_loop_cooldown = std::chrono::seconds{60};
 
 std::string start_reason_name(start_reason reason) {
   switch (reason) {
@@ -38,8 +41,7 @@ manager::manager(caf::actor_config& config, node_ptr node, app_actor definition,
                  singleton_config settings)
     : node_actor(config, std::move(node)),
       singleton_(std::move(definition)),
-      config_(std::move(settings)),
-      restart_window_(instance_restarts) {
+      config_(std::move(settings)) {
   set_down_handler([this](const caf::down_msg& down) { on_down(down); });
 }
 
@@ -75,6 +77,8 @@ void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, comple
   }
   lease_ = std::move(lease);
   watch_lease(++generation_);
+  streak_ = {};
+  continues_crash_loop_ = activation_->has_previous_given_way;
   const auto& previous = activation_->previous;
   const auto reason = previous.node.is_none() ? start_reason::first
                       : previous.graceful     ? start_reason::takeover
@@ -89,14 +93,24 @@ void manager::start_instance(start_reason reason, node_id from) {
     instance_ = spawn_instance(system(), shared_node(), singleton_,
                                {reason, from, activation_->epoch, lease_}, config_.heartbeat);
   } catch (const std::exception& e) {
-    return on_instance_crashed(std::string{"the instance failed to start: "} + e.what());
+    return on_construction_failed(e.what());
+  } catch (...) {
+    return on_construction_failed("unknown exception");
   }
   on_instance_started(reason, from);
+}
+
+void manager::on_construction_failed(const std::string& reason) {
+  if (node().observer) node().observer->on_exception("the actor " + singleton_.name, reason);
+  on_instance_crashed(reason);
 }
 
 void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
   node().registry->add(instance_key(singleton_.name), instance_);
+  if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
+  // The cause of earlier failures may be gone, and a move would cost a working instance its data.
+  report_to_group(workload_state::working);
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event,
                           singleton_.name + ": instance started on " + node().name + ", epoch " +
@@ -141,7 +155,7 @@ void manager::on_down(const caf::down_msg& down) {
   const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
   set_live_gauge(false);
   if (expected_exit) return on_instance_stopped();
-  on_instance_crashed("the instance terminated: " + caf::to_string(down.reason));
+  on_instance_crashed(exit_reason_text(system(), down.reason));
 }
 
 /// Cleans up after an intended stop or a lease expiry, and resumes the waiting release() and
@@ -158,29 +172,27 @@ void manager::on_instance_stopped() {
 }
 
 void manager::on_instance_crashed(const std::string& reason) {
-  if (!restart_window_.record_restart(now())) return report_crash_loop(reason);
   const auto attempt = streak_.record_failure(instance_restarts, started_at_, now());
-  const auto delay = supervision::backoff(instance_restarts, attempt, node().ports.random->next());
-  node().ports.log->write(severity::warning, "singleton_crashed",
-                          {{"singleton", singleton_.name},
-                           {"reason", reason},
-                           {"restart_in_ms", delay / std::chrono::milliseconds{1}}});
-  after(delay, [this, generation = generation_] {
+  const supervision::planned_restart next{
+      "singleton " + singleton_.name, singleton_.name, reason, attempt,
+      supervision::backoff(instance_restarts, attempt, node().ports.random->next())};
+  supervision::log_restart(node(), next);
+  // Suppose that a bad request arrives every 4 s, and node a has given way to node b. The notice of
+  // node a expires after 10 s, before the third failure on node b.
+  if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
+  if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
+    supervision::report_crash_loop(node(), next, instance_restarts);
+  if (supervision::is_crash_loop(attempt) && !mutant(bug::failing_singleton_stays))
+    report_to_group(workload_state::keeps_failing, "the instance keeps failing");
+  after(next.delay, [this, generation = generation_] {
     if (generation == generation_ && lease_ && lease_->is_valid(now()) && !instance_)
       start_instance(start_reason::restart, node().id);
   });
 }
 
-/// Reports this node as unhealthy, so that the group fails over to another node. Reports the node
-/// as healthy again after the cooldown.
-void manager::report_crash_loop(const std::string& reason) {
-  const auto report_health = [this](std::string health_error) {
-    if (auto group_supervisor = node().registry->find(replica_key(singleton_.name)))
-      post(group_supervisor, active_passive::health_changed{std::move(health_error)});
-  };
-  report_health("the instance crashes too often: " + reason);
-  restart_window_ = supervision::restart_window{instance_restarts};
-  after(crash_loop_cooldown, [report_health] { report_health({}); });
+void manager::report_to_group(workload_state state, std::string error) {
+  post(node().registry->find(replica_key(singleton_.name)),
+       active_passive::workload_changed{activation_->epoch, state, std::move(error)});
 }
 
 /// Checks the lease at its expiry time. Schedules another check if instance_adapter has extended

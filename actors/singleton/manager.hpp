@@ -9,13 +9,15 @@
 /// (actors/client/calls), and bypass the manager.
 ///
 /// Receives the commands to start and stop the instance from instance_adapter, as tasks. Sends
-/// health_changed to the actor that supervises this node's active or standby role.
+/// workload_changed to the actor that supervises this node's active or standby role.
 ///
 /// Invariant: at most one instance exists. The next instance starts only after the previous
 /// instance is down.
 ///
-/// An instance that terminates or fails to start is restarted after a backoff. After too many
-/// restarts, the manager reports this node as unhealthy, which causes a failover.
+/// An instance that fails is replaced by the rules of an isolated child (supervision_rules.hpp):
+/// after a backoff, for as long as it takes. While the singleton keeps failing and no instance
+/// runs, the manager also offers it to the other nodes. The group decides whether one of them takes
+/// over.
 
 #include <understudy/actor.hpp>
 #include <understudy/plain_actor.hpp>
@@ -64,10 +66,11 @@ class manager final : public node_actor {
 
  private:
   void start_instance(start_reason reason, node_id from);
+  void on_construction_failed(const std::string& reason);
   void on_instance_started(start_reason reason, node_id from);
   void on_down(const caf::down_msg& down);
   void on_instance_crashed(const std::string& reason);
-  void report_crash_loop(const std::string& reason);
+  void report_to_group(active_passive::workload_state state, std::string error = {});
   void stop_instance(bool force);
   void on_instance_stopped();
   void watch_lease(std::uint64_t generation);
@@ -93,8 +96,9 @@ class manager final : public node_actor {
   std::optional<std::pair<std::shared_ptr<understudy::singleton_lease>, completion>>
       pending_acquire_;
 
-  supervision::restart_window restart_window_;
-  supervision::failure_streak streak_;
+  supervision::failure_streak streak_;  ///< The failures since this node became active.
+  /// True while these failures continue a crash loop of the previous node.
+  bool continues_crash_loop_ = false;
   time_point started_at_{};
 };
 

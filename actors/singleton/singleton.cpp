@@ -3,6 +3,7 @@
 #include "actors/active_passive/role_supervisor.hpp"
 #include "actors/singleton/instance_adapter.hpp"
 #include "actors/singleton/manager.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <memory>
@@ -21,9 +22,13 @@ struct singleton_parts {
 };
 using singleton_parts_ptr = std::shared_ptr<singleton_parts>;
 
-active_passive::group make_failover_group(const singleton_parts& parts) {
+active_passive::group make_failover_group(const node_context& node, const singleton_parts& parts) {
   auto result = active_passive::make_group(parts.definition.name, parts.config);
   result.release_before_handover = true;
+  result.follows_node_priority = !mutant(bug::singleton_ignores_priority);
+  result.preempt = true;
+  // A preferred node waits as long before it takes back the leadership of a service.
+  result.timing.preempt_delay = 10 * node.timing.election_timeout_min;
   result.vip = parts.adapter;
   result.on_activation = [adapter = parts.adapter](const auto& activation) {
     adapter->set_activation(activation);
@@ -46,7 +51,7 @@ child_spec role_supervisor_child(const node_ptr& node, const singleton_parts_ptr
           .start =
               [node, parts](caf::actor_system& system) {
                 return active_passive::spawn_role_supervisor(system, node,
-                                                             make_failover_group(*parts));
+                                                             make_failover_group(*node, *parts));
               },
           .drain_timeout = parts->config.drain_timeout + std::chrono::seconds{2}};
 }

@@ -3,8 +3,9 @@
 /// define a singleton with on_one_node().
 ///
 /// The nodes elect the node that runs the instance. They use the same election as an active-passive
-/// group, but move no virtual IP address. Each node runs a manager, an actor that runs the instance
-/// while the node is active. The actor proxy (actors/client/calls) carries the calls.
+/// group, but move no virtual IP address. The election follows the nodes' priorities. Each node
+/// runs a manager, an actor that runs the instance while the node is active. The actor proxy
+/// (actors/client/calls) carries the calls.
 
 #include <understudy/plain_actor.hpp>
 

@@ -128,25 +128,25 @@ TEST(Singleton, CrashedInstanceRestartsOnSameNodeInSameEpoch) {
   EXPECT_TRUE(next.done()) << next.error_message();
 }
 
-TEST(Singleton, CrashLoopCausesFailoverAndCooldown) {
+TEST(Singleton, CrashLoopCausesFailoverAndBackoff) {
   ticket_cluster cluster{{.seed = test_seed()}};
   timeline_on_failure failure_timeline{cluster.sim()};
   ASSERT_TRUE(cluster.settles());
   const auto first = cluster.current_instance();
-  cluster.log().failing_starts = 5;
+  cluster.log().failing_starts = 2;
   (void)cluster.crash_instance("b");
   ASSERT_TRUE(cluster.settles("", 30s));
   EXPECT_NE(cluster.current_instance().node, first.node);
   EXPECT_EQ(cluster.current_instance().reason, start_reason::failover)
       << "the previous instance had failed";
   EXPECT_EQ(cluster.current_instance().previous_node, first.node);
-  // The first node is ineligible during the cooldown, and can run the instance again afterwards.
+  // The first node is avoided during its backoff, and can run the instance again afterwards.
   const auto second = cluster.instance_node();
   cluster.request_handover();
   ASSERT_TRUE(cluster.settles());
   EXPECT_NE(cluster.instance_node(), first.node);
   EXPECT_NE(cluster.instance_node(), second);
-  cluster.sim().run_for(60s);
+  cluster.sim().run_for(10s);
   cluster.sim().node(second).kill();
   cluster.request_handover();
   EXPECT_TRUE(cluster.settles(first.node));

@@ -1,0 +1,167 @@
+// Tests the restarts of a singleton, and how it follows the nodes' priorities, in a whole node.
+#include <understudy/testing.hpp>
+
+#include "tests/support/simulated_console.hpp"
+
+#include <gmock/gmock.h>
+
+#include "tests/actors/singleton/tickets.capnp.h"
+
+namespace understudy::lifecycle_test {
+namespace {
+
+using namespace std::chrono_literals;
+using test::Crash;
+using testing::ContainsRegex;
+using testing::HasSubstr;
+using testing::Not;
+
+constexpr auto longest_backoff = 5s;
+
+struct site {
+  std::set<std::string> broken;  ///< The nodes on which start() throws.
+  std::string starts;            ///< The node of each start, failed or not.
+};
+
+struct importer : actor {
+  using requests = list<Crash>;
+  explicit importer(site* shared) : outside(shared) {}
+  void start() override {
+    outside->starts += node().name;
+    if (outside->broken.contains(node().name)) throw std::runtime_error{"the database is down"};
+  }
+  void on(Crash::Reader) { throw std::runtime_error{"a bad request"}; }
+  site* outside;
+};
+
+class importer_cluster : public site, public simulated_cluster {
+ public:
+  explicit importer_cluster(const cluster_options& options)
+      : simulated_cluster(
+            options, app{.name = "test",
+                         .actors = {on_one_node<importer>("importer", static_cast<site*>(this))}}),
+        options_(options) {
+    allow_failure("importer");
+  }
+
+  std::string host() const { return singleton_node("importer"); }
+  [[nodiscard]] bool runs_within(duration limit, const std::string& on = {}) {
+    return advance_until([&] { return on.empty() ? !host().empty() : host() == on; }, limit);
+  }
+  std::string status() {
+    auto config = simulated_config({}, options_);
+    config.singletons.push_back(default_singleton("importer", {}));
+    return simulated_console{world(), config}.status();
+  }
+
+ private:
+  cluster_options options_;
+};
+
+TEST(FailingSingleton, IsBackSoonAfterManyBadRequests) {
+  for (const std::size_t nodes : {1u, 3u}) {
+    importer_cluster cluster{{.nodes = nodes, .seed = test_seed()}};
+    for (int i = 0; i < 30; ++i) {
+      ASSERT_TRUE(cluster.runs_within(longest_backoff + 100ms)) << "request " << i;
+      EXPECT_TRUE(cluster.client_at("a").call<Crash>(ref<importer>{}).wait().has_internal_error());
+    }
+    EXPECT_THAT(cluster.status(), HasSubstr(" keeps failing: a bad request"));
+  }
+}
+
+TEST(FailingSingleton, IsNamedInTheStatusWhileItMovesAndUntilItIsCured) {
+  importer_cluster cluster{{.seed = test_seed()}};
+  cluster.broken = {"a", "b", "c"};
+  cluster.advance(3s);
+  for (int i = 0; i < 60; ++i, cluster.advance(1s))
+    ASSERT_THAT(cluster.status(),
+                ContainsRegex("^degraded: importer on . keeps failing: the database is down"));
+  for (const auto* node : {"a", "b", "c"}) EXPECT_THAT(cluster.starts, HasSubstr(node));
+  EXPECT_LT(cluster.starts.size(), 60u) << "the restarts back off";
+  cluster.broken.clear();
+  ASSERT_TRUE(cluster.runs_within(longest_backoff));
+  const auto starts = cluster.starts;
+  cluster.advance(16s);
+  EXPECT_THAT(cluster.status(), testing::StartsWith("healthy"));
+  cluster.advance(60s);
+  EXPECT_EQ(cluster.starts, starts) << "a cured instance stays";
+}
+
+TEST(FailingSingleton, StaysInTheStatusAfterAMoveAlthoughItsFailuresAreRare) {
+  importer_cluster cluster{{.seed = test_seed()}};
+  for (int second = 0; second < 45; ++second, cluster.advance(1s)) {
+    if (second % 7 == 0) (void)cluster.client_at("a").call<Crash>(ref<importer>{}).wait();
+    if (second < 14) continue;
+    ASSERT_THAT(cluster.status(), HasSubstr(" keeps failing: a bad request")) << second;
+  }
+  EXPECT_NE(cluster.starts.front(), cluster.starts.back());
+}
+
+TEST(FailingSingleton, KeepsRestartingOnTheOnlyNodeThatCanRunIt) {
+  importer_cluster cluster{
+      {.nodes = 2, .seed = test_seed(), .configure = [](cluster_config& config) {
+         config.singletons.push_back(default_singleton("importer", {}));
+         config.singletons.back().uses_lease = false;
+       }}};
+  ASSERT_TRUE(cluster.runs_within(5s));
+  const auto first = cluster.host();
+  cluster.node(first == "a" ? "b" : "a").kill();
+  cluster.advance(1s);
+  cluster.broken = {first};
+  ASSERT_TRUE(crash_actor(cluster.node(first), "importer"));
+  cluster.advance(30s);
+  cluster.broken.clear();
+  EXPECT_TRUE(cluster.runs_within(longest_backoff, first));
+}
+
+TEST(PreferredNode, RunsTheSingletonFromTheStart) {
+  for (const std::size_t nodes : {3u, 7u})
+    for (const auto* preferred : {"a", "c", nodes == 3 ? "b" : "g"}) {
+      importer_cluster cluster{
+          {.nodes = nodes, .seed = test_seed(), .priorities = {{preferred, 100}}}};
+      cluster.advance(5s);
+      EXPECT_EQ(cluster.starts, preferred);
+    }
+}
+
+TEST(PreferredNode, TakesTheSingletonBackOnceItHasBeenStable) {
+  for (const auto kind : {fault_kind::kill, fault_kind::pause, fault_kind::partition}) {
+    SCOPED_TRACE(to_string(kind));
+    importer_cluster cluster{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}, {"c", 2}}}};
+    ASSERT_TRUE(cluster.runs_within(5s, "b"));
+    for (int i = 0; i < 5; ++i) {
+      cluster.world().play({{{0s, 3s, kind, {"b"}}}});
+      cluster.advance(4s);
+    }
+    EXPECT_EQ(cluster.starts, "bc");
+    cluster.advance(30s);
+    EXPECT_EQ(cluster.starts, "bcb");
+  }
+}
+
+TEST(PreferredNode, IsTriedAgainEverMoreRarelyWhileTheSingletonFailsThere) {
+  importer_cluster cluster{{.seed = test_seed(), .priorities = {{"b", 100}, {"c", 2}}}};
+  cluster.broken = {"b"};
+  ASSERT_TRUE(cluster.runs_within(5s, "c"));
+  const auto starts = cluster.starts;
+  cluster.advance(9s);
+  EXPECT_EQ(cluster.starts, starts);
+  cluster.advance(170s);
+  EXPECT_LE(std::ranges::count(cluster.starts, 'c'), 5) << cluster.starts;
+  EXPECT_THAT(cluster.starts, Not(HasSubstr("a")));
+  cluster.broken.clear();
+  EXPECT_TRUE(cluster.runs_within(330s, "b"));
+}
+
+TEST(PreferredNode, ChangesWithThePrioritiesOfTheClusterView) {
+  importer_cluster cluster{
+      {.nodes = 6,
+       .seed = test_seed(),
+       .priorities = {{"a", 0}, {"b", 0}, {"c", 0}, {"d", 0}, {"e", 0}, {"f", 0}}}};
+  ASSERT_TRUE(cluster.runs_within(5s));
+  cluster.join("g");  // With the default priority of 1.
+  EXPECT_TRUE(cluster.runs_within(30s, "g"));
+}
+
+}  // namespace
+}  // namespace understudy::lifecycle_test

@@ -32,6 +32,7 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
     if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
     if (std::exchange(is_object_stopped_, true)) return;
     announce(false);
+    scope_.begin_stop();
     object_->stop();
     quit_if_drained();
   });

@@ -74,7 +74,8 @@ void actor_scope::log(std::string_view text) const {
 void actor_scope::close() {
   if (!stop_.request_stop()) return;
   if (!jobs_.empty())
-    post(host_.node().registry->find(job_runner_key()), drop_stopped_jobs{receiver_.name});
+    post(host_.node().registry->find(job_runner_key()),
+         drop_stopped_jobs{receiver_.name, stopping_since_.value_or(host_.now())});
   jobs_.clear();
   node_watchers_.clear();
   for (const auto& [id, each] : std::exchange(children_, {}))

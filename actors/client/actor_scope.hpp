@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <stop_token>
 #include <string_view>
 #include <vector>
@@ -41,6 +42,8 @@ class actor_scope {
   child_actor spawn_child(const child_actor::factory& spawn, caf::message_handler handlers);
   void log(std::string_view text) const;
 
+  /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
+  void begin_stop() { stopping_since_ = host_.now(); }
   /// Tells the jobs to stop, kills the children, and destroys all callbacks. Call when the actor
   /// ends. Nothing starts afterwards.
   void close();
@@ -60,6 +63,7 @@ class actor_scope {
   const receiver_info& receiver_;
   std::function<bool()> may_act_;
   std::stop_source stop_;
+  std::optional<time_point> stopping_since_;
   std::uint64_t last_id_ = 0;
   /// The `on_done` of each running or waiting job.
   std::map<std::uint64_t, kj::Function<void()>> jobs_;

@@ -1,6 +1,5 @@
 #include "actors/client/job_runner.hpp"
 
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -41,7 +40,7 @@ class job_runner final : public node_actor {
                         pool.waiting.push_back(job);
                         start_waiting(pool);
                       },
-                      [this](const drop_stopped_jobs& drop) { drop_stopped(pools_[drop.actor]); }});
+                      [this](const drop_stopped_jobs& drop) { drop_stopped(drop); }});
   }
 
   void on_exit() override {
@@ -53,11 +52,14 @@ class job_runner final : public node_actor {
   struct job_pool {
     unsigned running = 0;
     std::deque<submit_job> waiting;
+    time_point stopping_since;  ///< Of the last object that has left jobs behind.
   };
 
   static bool is_stopped(const submit_job& job) { return job.body->stop.stop_requested(); }
 
-  static void drop_stopped(job_pool& pool) {
+  void drop_stopped(const drop_stopped_jobs& drop) {
+    auto& pool = pools_[drop.actor];
+    pool.stopping_since = drop.stopping_since;
     std::erase_if(pool.waiting, is_stopped);
     if (mutant(bug::ended_actor_frees_job_slots)) pool.running = 0;
   }
@@ -94,18 +96,20 @@ class job_runner final : public node_actor {
 
   void await_running_jobs() {
     if (is_idle()) return quit();
-    const auto& host = node().entity_host;
-    const auto shared_deadline = host ? host->effects_deadline().load() : time_point{};
-    after(shared_deadline == time_point{} ? drain_timeout_
-                                          : std::max(shared_deadline - now(), duration{}),
-          [this] {
-            for (const auto& [actor, pool] : pools_)
-              if (pool.running > 0)
-                node().ports.log->write(severity::event,
-                                        node().name + " stops while jobs of " + actor +
-                                            " are still running; let them check their stop token");
-            quit();
-          });
+    // A job that has only just been told to stop needs a moment to notice.
+    duration delay = node().timing.heartbeat_timeout;
+    for (const auto& [actor, pool] : pools_)
+      if (pool.running > 0) delay = std::max(delay, pool.stopping_since + drain_timeout_ - now());
+    after(delay, [this] { abandon_running_jobs(); });
+  }
+
+  void abandon_running_jobs() {
+    for (const auto& [actor, pool] : pools_)
+      if (pool.running > 0)
+        node().ports.log->write(severity::event,
+                                node().name + " stops while jobs of " + actor +
+                                    " are still running; let them check their stop token");
+    quit();
   }
 
   duration drain_timeout_;

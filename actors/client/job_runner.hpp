@@ -8,7 +8,9 @@
 /// they return, and the new object's jobs wait.
 ///
 /// On a graceful shutdown, all plain actors have ended before the runner, so every job has been
-/// told to stop. The runner waits for the running jobs until the deadline for effects.
+/// told to stop. The runner waits for the running jobs as long as a relay waits for effects. That
+/// time counts from the stop() of their actor, because a singleton may already have waited for the
+/// same job, in order to reply to a request.
 ///
 /// Receives: submit_job and drop_stopped_jobs. Sends: each job's `on_end` to its owner.
 
@@ -48,12 +50,12 @@ struct submit_job {
 /// Frees the waiting jobs of the plain actor `actor` that have been told to stop.
 struct drop_stopped_jobs {
   std::string actor;
+  time_point stopping_since;  ///< When the actor began to stop, or else when it ended.
 };
 
 actor_key job_runner_key();
 
-/// Spawns the runner. A shutdown waits for at most `drain_timeout`, which includes the time that
-/// the node has waited for effects.
+/// Spawns the runner. A shutdown waits for a job for about `drain_timeout`.
 caf::actor spawn_job_runner(caf::actor_system& system, const node_ptr& node,
                             duration drain_timeout);
 

@@ -156,14 +156,19 @@ TEST(Jobs, OfACrashLoopNeverExceedTheConcurrency) {
   EXPECT_EQ(started, 3u);
 }
 
+// The singleton also waits for the open request, which must not double the time.
 TEST(Jobs, ThatIgnoreTheStopDelayAShutdownAsLongAsEffects) {
-  puppet_cluster puppets;
-  puppets.cluster.world().set_job_duration(us::forever);
-  puppets.run([](puppet& self) { ASSERT_TRUE(self.run_job([] {}, [] {})); });
-  const auto before = puppets.cluster.now();
-  ASSERT_TRUE(puppets.cluster.node("a").stop(6s));
-  EXPECT_GE(puppets.cluster.now() - before, 4s);
-  EXPECT_THAT(puppets.cluster.world().timeline().text(), HasSubstr("stops while jobs of puppet"));
+  for (const auto where : {placement::each_node, placement::one_node}) {
+    puppet_cluster puppets{where};
+    auto& cluster = puppets.cluster;
+    cluster.world().set_job_duration(us::forever);
+    cluster.client_at(puppets.home == "a" ? "b" : "a").call<Locate>(puppets.address());
+    cluster.advance(100ms);
+    const auto before = cluster.now();
+    ASSERT_TRUE(cluster.node(puppets.home).stop(6s));
+    EXPECT_GE(cluster.now() - before, 4s);
+    EXPECT_THAT(cluster.world().timeline().text(), HasSubstr("stops while jobs of puppet"));
+  }
 }
 
 TEST(Jobs, RunOnceAndNeverInTheSimulatorsRepeats) {

@@ -20,7 +20,7 @@ using script = std::function<void(puppet&)>;
 using script_list = std::shared_ptr<std::vector<script>>;
 
 struct puppet : us::actor {
-  using requests = us::list<Play>;
+  using requests = us::list<Play, Locate>;
   static constexpr unsigned concurrency = 2;
   static constexpr unsigned queued_jobs_max = 3;
   using actor::after, actor::log, actor::node, actor::now, actor::run_job, actor::spawn_child,
@@ -28,6 +28,9 @@ struct puppet : us::actor {
 
   explicit puppet(script_list all) : scripts(std::move(all)) {}
   void on(Play::Reader play) { script{scripts->at(play.getScript())}(*this); }
+  void on(Locate::Reader, us::responder<Location> response) {
+    ASSERT_TRUE(run_job([] {}, [response] { response.reply(); }));
+  }
 
   script_list scripts;
 };
@@ -64,9 +67,11 @@ struct puppet_cluster {
     home = is_singleton ? cluster.singleton_node("puppet") : "a";
   }
 
+  us::ref<puppet> address() const {
+    return is_singleton ? us::ref<puppet>{} : us::ref<puppet>{home};
+  }
   us::call_result<us::no_reply> run(script f) {
-    const auto to = is_singleton ? us::ref<puppet>{} : us::ref<puppet>{home};
-    return cluster.client_at(home).call<Play>(to, request_for(scripts, std::move(f))).wait();
+    return cluster.client_at(home).call<Play>(address(), request_for(scripts, std::move(f))).wait();
   }
   /// Makes the puppet throw, and waits until a new object runs.
   void crash() {

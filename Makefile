@@ -159,7 +159,7 @@ mutants: deps
 	@tests/mutants/run.sh $(BUILD)-mutants
 
 benchmarks: configured
-	@cmake/install-packages.sh wrk python3-matplotlib etcd-server libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
+	@cmake/install-packages.sh wrk python3-matplotlib etcd-server erlang-base libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
 	@cmake -S . -B $(BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(BUILD) -j $(JOBS)
 

@@ -182,6 +182,42 @@ def plot():
     print(f"The plot is {options.build}/latency.svg.")
 
 
+# -- Plain actors --
+
+
+def rates_of_calls(text):
+    rates = re.findall(r"^RATE (\w+) (\d+) (\d+) 0$", text, re.MULTILINE)
+    if len(rates) != 4:
+        sys.exit(f"some calls failed: {text}")
+    places = {"local": "within a node", "remote": "between two nodes"}
+    return {f"{places[where]}, {window} in flight": float(rate) for where, window, rate in rates}
+
+
+def measure_plain_actors():
+    with Cluster(options.build / "tests/actor_calls", 'profile = "lan"', "ab") as cluster:
+        cluster.start("ab")
+        wait_for("the last phase", lambda: "RATE remote 100" in cluster.output("a"), interval_s=1)
+        return rates_of_calls(cluster.output("a"))
+
+
+def measure_erlang():
+    port = free_port()
+    with tempfile.TemporaryDirectory() as directory:
+        output_of("erlc", "-o", directory, HERE / "calls/calls.erl")
+        erl = (f"env HOME={directory} ERL_EPMD_PORT={port} erl -noshell -setcookie {os.urandom(16).hex()} -start_epmd false "
+               f"-kernel inet_dist_use_interface {{127,0,0,1}} -pa {directory}")
+        names = lambda: subprocess.run(["epmd", "-port", str(port), "-names"], text=True, capture_output=True).stdout
+        with running_processes([f"epmd -port {port} -address 127.0.0.1"]):
+            wait_for("epmd", lambda: "up and running" in names())
+            with running_processes([f"{erl} -name s@127.0.0.1 -eval calls:server()"]):
+                wait_for("Erlang's server", lambda: "name s " in names())
+                return rates_of_calls(output_of(*erl.split(), "-name", "c@127.0.0.1", "-eval", "calls:client('s@127.0.0.1')"))
+
+
+def actors():
+    print_table("calls per second", {"plain actors": measure_plain_actors, "Erlang's `gen_server:call`": measure_erlang}, options.rounds)
+
+
 # -- Failover, memory and restarts --
 
 
@@ -220,7 +256,7 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, entities, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

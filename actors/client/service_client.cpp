@@ -18,6 +18,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
+/// A session keeps the replies to all requests after its oldest pending request. A request that has
+/// outlasted the usual timeout therefore gives up once this many later requests have been made.
+constexpr std::uint64_t overtaking_requests_max = 100'000;
+
 outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string text) {
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
 }
@@ -422,7 +426,10 @@ void service_client::tick() {
   for (std::size_t i = 0; i < batches_.size(); ++i) {
     auto& batch = batches_[i];
     schedule_early_timeout(batch);
-    if (now >= batch.deadline)
+    const bool is_overtaken = batch.timeout > options_.timeout &&
+                              now >= batch.deadline - batch.timeout + options_.timeout &&
+                              next_sequence().value - batch.end().value > overtaking_requests_max;
+    if (now >= batch.deadline || is_overtaken)
       time_out(batch);
     else if (routing && routing->unavailable && (batch.read_only || !batch.attempts.any_in_doubt()))
       complete_remaining(batch, failure_outcome(outcome_kind::rejected,
@@ -465,6 +472,9 @@ void service_client::time_out(pending_batch& batch) {
 /// Returns the length of the batch's timeout as text, followed by the known causes of the timeout.
 std::string service_client::describe_timeout(const pending_batch& batch) const {
   auto text = std::to_string((batch.timeout + transfer_time(batch.encoded.size())) / 1ms) + " ms";
+  if (const auto rest = batch.deadline - channel_.now(); rest >= 1ms)
+    text += " less " + std::to_string(rest / 1ms) + " ms, because " +
+            std::to_string(overtaking_requests_max) + " later requests have overtaken it";
   if (batch.attempts.is_poison())
     text += "; " + std::to_string(attempt_history::leader_crashes_max) +
             " nodes failed while holding the request, so it was not sent to another node";

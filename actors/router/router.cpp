@@ -106,8 +106,7 @@ request_sequence router::submit(const fill_function& fill, std::chrono::millisec
     return id;
   }
   budget_.deposit();
-  const auto timeout_max = channel_.node().timing.request_timeout;
-  if (timeout.count() <= 0 || timeout > timeout_max) timeout = timeout_max;
+  if (timeout.count() <= 0) timeout = channel_.node().timing.request_timeout;
   schedule(id, calls_.start(id, fill, timeout, words_hint));
   return id;
 }

@@ -67,8 +67,7 @@ class router : public std::enable_shared_from_this<router> {
 
   /// Submits one request. `fill` sets the type and body of the request. The outcome callback runs
   /// before this function returns only if the router is overloaded.
-  /// @param timeout the request's timeout if it is shorter than the node's `request_timeout`. 0
-  ///   selects the latter.
+  /// @param timeout the request's timeout. 0 selects the node's `request_timeout`.
   /// @returns the id that the outcome callback will receive.
   request_sequence submit(const fill_function& fill, std::chrono::milliseconds timeout = {},
                           std::size_t words_hint = 64);

@@ -291,7 +291,9 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
   schedule_caf_wakeup(process);
   in_iteration_ = false;
   if (jobs >= iteration_jobs_max)
-    fail("the actors of " + process.name + " never become idle (livelock)");
+    fail("the actors of " + process.name +
+         " never become idle (livelock); a message within a node takes no virtual time, so if "
+         "actors call each other without a pause, let one of them wait with after()");
 }
 
 void world::spend_time(incarnation& process, duration length) {

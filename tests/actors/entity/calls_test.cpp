@@ -181,6 +181,12 @@ TEST(CallTimeout, EndsEachKindOfCallOnTime) {
     if (name != leader) cluster.node(name).crash();
   expect(client.call<Release>(counter, nothing, {.timeout = 1ms}), unknown, 1ms);
   expect(client.read(counter, {.timeout = 333ms}), rejected, 333ms);
+  expect(client.read(counter, {.timeout = 20s}), rejected, 20s);
+  const auto patient = client.call<Release>(counter, nothing, {.timeout = 20s});
+  cluster.advance(10s);
+  for (const auto& name : cluster.nodes())
+    if (name != leader) cluster.node(name).start();
+  EXPECT_TRUE(patient.wait().done()) << patient.error_message();
 }
 
 struct copier : us::entity<Notes> {

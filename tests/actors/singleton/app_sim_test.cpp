@@ -27,10 +27,6 @@ struct versatile_desk : ticket_desk {
   void stop() override {
     for (const auto& [response, bytes] : held) response.reject(std::string(bytes, 'x'));
   }
-  void on(TakeLater::Reader take, responder<Ticket> response) {
-    after(std::chrono::milliseconds{take.getAfterMillis()},
-          [this, response] { response.reply([this](auto ticket) { ticket.setNumber(++last); }); });
-  }
   void on(Hold::Reader hold, responder<Ticket> response) {
     held.emplace_back(response, hold.getRejectionBytes());
   }

@@ -241,6 +241,20 @@ TEST_P(ActorCalls, AreRejectedBeyondTheirLimitUntilOthersEnd) {
   EXPECT_TRUE(take().wait().done());
 }
 
+struct restless_caller : actor {
+  using requests = list<Take>;
+  void on(Take::Reader) { (void)call<Take>(ref<restless_caller>{node().name}); }
+};
+
+TEST(ActorCallsWithoutAPause, FailASimulationWithAdvice) {
+  simulated_cluster cluster{{.nodes = 1},
+                            app{.name = "desk", .actors = {on_each_node<restless_caller>("desk")}}};
+  cluster.advance(1s);
+  EXPECT_THAT(
+      [&] { (void)cluster.client_at("a").call<Take>(ref<restless_caller>{"a"}).wait(); },
+      testing::ThrowsMessage<simulation_failure>(HasSubstr("call each other without a pause")));
+}
+
 // -- Metrics and traces
 
 TEST_P(ActorCalls, AreCountedAndTracedAtTheCallersNode) {

@@ -9,7 +9,7 @@
 namespace understudy::test {
 
 struct ticket_desk : actor {
-  using requests = list<Take>;
+  using requests = list<Take, TakeLater>;
   using messages = list<Decline>;
   std::uint64_t last = 0;
 
@@ -18,6 +18,10 @@ struct ticket_desk : actor {
     ticket.setNumber(++last);
     ticket.setNode(node().name);
     ticket.setEpoch(start_context().epoch.value);
+  }
+  void on(TakeLater::Reader take, responder<Ticket> response) {
+    after(std::chrono::milliseconds{take.getAfterMillis()},
+          [this, response] { response.reply([this](auto ticket) { ticket.setNumber(++last); }); });
   }
   void on(Decline::Reader) { throw rejected{"refused on purpose"}; }
 };

@@ -1,5 +1,5 @@
 // Tests a singleton on three real processes: failover after SIGKILL, followed by a handover on
-// request, and calls from a program outside the cluster.
+// request. Also tests the calls from outside the cluster to a plain actor of either placement.
 #include <understudy/client.hpp>
 
 #include "runtime/net/free_ports.hpp"
@@ -12,6 +12,7 @@
 
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <fstream>
 #include <map>
 #include <regex>
@@ -21,6 +22,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using testing::ContainsRegex;
+using testing::HasSubstr;
 
 const std::string desk = SINGLETON_DESK_PROGRAM;
 
@@ -37,10 +39,12 @@ class SingletonOverProcesses : public testing::Test {
   std::vector<std::uint16_t> ports = understudy::free_ports(6);
   std::map<std::string, pid_t> processes;
 
-  SingletonOverProcesses() {
+  explicit SingletonOverProcesses(bool is_singleton = true) {
     std::ofstream out{file};
     // The long heartbeat interval prevents failovers due to scheduling pauses on a busy machine.
-    out << "[cluster]\nname = \"desk\"\n[singleton.tickets]\nheartbeat_ms = 300\n";
+    out << "[cluster]\nname = \"desk\"\n";
+    if (is_singleton) out << "[singleton.tickets]\nheartbeat_ms = 300\n";
+    if (!is_singleton) setenv("DESK_ON_EACH_NODE", "1", 1);
     for (unsigned i = 0; i < 3; ++i) {
       const std::string name(1, static_cast<char>('a' + i));
       out << "[[node]]\nname = \"" << name << "\"\naddress = \"127.0.0.1:" << ports[i]
@@ -48,6 +52,8 @@ class SingletonOverProcesses : public testing::Test {
           << "/" << name << "\"\n";
     }
   }
+
+  ~SingletonOverProcesses() override { unsetenv("DESK_ON_EACH_NODE"); }
 
   void wait_until_up(::test::program& cluster) {
     std::smatch found;
@@ -89,24 +95,90 @@ class SingletonOverProcesses : public testing::Test {
   }
 };
 
-TEST_F(SingletonOverProcesses, OffersOnlyItsPublicRequestsToAnOutsideClient) {
+/// The parameter is true for a singleton.
+class PlacementOverProcesses : public SingletonOverProcesses,
+                               public testing::WithParamInterface<bool> {
+ protected:
+  PlacementOverProcesses() : SingletonOverProcesses(GetParam()) {}
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(wait_until_up(cluster));
+    for (const auto* node : {"a", "b", "c"}) ASSERT_TRUE(take_ticket(node)) << cluster.output();
+  }
+
+  http_response post(const std::string& path, const std::string& body = "{}",
+                     const std::string& wait = "wait=100") {
+    http_request request{"POST", "/api/v1/services/" + path, body};
+    request.headers["Prefer"] = wait;
+    return *http_call(admin_of("a"), request, 120s);
+  }
+  std::string get(const std::string& path) {
+    return http_call(admin_of("a"), {"GET", path, ""}, 60s)->body;
+  }
+
   ::test::program cluster{desk, {"cluster", "--config", file}};
-  ASSERT_NO_FATAL_FAILURE(wait_until_up(cluster));
-  ASSERT_TRUE(take_ticket("a")) << cluster.output();
-  client outside{file};
-  const ref<ticket_desk> tickets;
+  const ref<ticket_desk> tickets = GetParam() ? ref<ticket_desk>{} : ref<ticket_desk>{"c"};
+};
+
+TEST_P(PlacementOverProcesses, OffersItsPublicRequestsToOutsideClientsForAsLongAsTheyWait) {
+  client outside{file, {.timeout = 60s}};
+  const auto slow = outside.call<TakeLater>(tickets, [](auto take) { take.setAfterMillis(6500); });
   const auto taken = outside.call<Take>(tickets, [](auto take) { take.setRequest(9); }).wait();
   ASSERT_TRUE(taken.done()) << taken.error_message();
   EXPECT_EQ(taken.reply().getRequest(), 9u);
+  if (!GetParam()) {
+    EXPECT_EQ(taken.reply().getNode(), "c");
+    EXPECT_THAT(post("tickets/Take").body, HasSubstr(R"("node":"a")"));
+  }
   EXPECT_THAT(outside.call<Decline>(tickets).wait().error_message(),
-              ContainsRegex("has no request Decline"));
-  EXPECT_EQ(
-      http_call(admin_of("a"), {"POST", "/api/v1/services/tickets/Decline", "{}"}, 5s)->status,
-      404);
-  for (const auto& wrong : {outside.call<Take>(ref<ticket_desk>{"a"}),
+              HasSubstr("has no request Decline"));
+  EXPECT_EQ(post("tickets/Decline").status, 404);
+  for (const auto& wrong : {outside.call<Take>(ref<ticket_desk>{GetParam() ? "a" : ""}),
                             outside.call<Take, Ticket>(service_ref{"tickets"})})
-    EXPECT_THAT(wrong.wait().error_message(), ContainsRegex("tickets is a singleton"));
+    EXPECT_THAT(wrong.wait().error_message(),
+                HasSubstr(GetParam() ? "tickets is a singleton" : "tickets runs on each node"));
+
+  EXPECT_THAT(post("tickets/Take", "{}", "wait=301").body, HasSubstr("wait must be at most 300"));
+  EXPECT_EQ(post("tickets/TakeLater", R"({"afterMillis":200000})", "wait=1").status, 504);
+  EXPECT_THAT(
+      get("/metrics"),
+      ContainsRegex(
+          R"(understudy_requests_total.outcome="unknown",service="tickets",type="TakeLater". 1)"));
+  const auto document = get("/api/v1/openapi.json");
+  EXPECT_THAT(document, HasSubstr("/api/v1/services/tickets/TakeLater"));
+  EXPECT_THAT(document, testing::Not(HasSubstr("Decline")));
+  EXPECT_TRUE(slow.wait().done()) << slow.error_message();
 }
+
+INSTANTIATE_TEST_SUITE_P(Both, PlacementOverProcesses, testing::Bool(),
+                         [](const auto& with) { return with.param ? "OnOneNode" : "OnEachNode"; });
+
+class EachNodeOverProcesses : public PlacementOverProcesses {};
+
+// If the players starved anything, the test would never get past it, however fast the machine is.
+TEST_P(EachNodeOverProcesses, ServesEverythingElseWhileTwoActorsCallEachOtherWithoutAPause) {
+  const auto number_in = [](const std::string& text, const std::string& name) {
+    std::smatch found;
+    EXPECT_TRUE(std::regex_search(text, found, std::regex{name + "[\": ]+([0-9]+)"})) << text;
+    return found.empty() ? 0 : std::stoull(found[1]);
+  };
+  const auto hits = [&] { return number_in(post("right/Take").body, "number"); };
+  const auto heartbeats = [&] {
+    return number_in(get("/metrics"), "understudy_event_loop_delay_seconds_count");
+  };
+  for (int ball = 0; ball < 20; ++ball) ASSERT_EQ(post("left/Hold").status, 200);
+  const auto hits_before = hits(), heartbeats_before = heartbeats();
+  for (int timers = 0; heartbeats() < heartbeats_before + 10; ++timers) {
+    ASSERT_EQ(post("tickets/TakeLater", R"({"afterMillis":20})").status, 200);
+    ASSERT_LT(timers, 1000);
+  }
+  client outside{file, {.timeout = 60s}};
+  EXPECT_TRUE(outside.call<Take>(tickets).wait().done());
+  EXPECT_GT(hits(), hits_before);
+  cluster.signal(SIGTERM);
+  EXPECT_EQ(cluster.wait(), 0) << cluster.output();
+}
+
+INSTANTIATE_TEST_SUITE_P(Only, EachNodeOverProcesses, testing::Values(false));
 
 TEST_F(SingletonOverProcesses, FailsOverAfterKillAndHandsOverOnRequest) {
   ::test::program cluster{desk, {"cluster", "--config", file}};

@@ -150,7 +150,7 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   std::function callback = [guarded](call_outcome result) { guarded->complete(std::move(result)); };
   if (const auto& observer = host_.node().observer)
     callback = observer->trace_call(host_.name(), request, std::move(callback));
-  submit(std::move(request), callback);
+  submit(std::move(request), std::move(callback));
   return state;
 }
 

@@ -126,7 +126,9 @@ class actor_proxy final : public node_actor {
                     actor_delivery{std::make_shared<actor_request>(handle(), attempt, f)});
       case execution_table::attempt_state::running: return;
       case execution_table::attempt_state::replied:
-        return (void)node().send(from.node, executions_.reply_to(attempt));
+        if (const auto reply = executions_.repeat_reply(attempt, now()); !reply.empty())
+          (void)node().send(from.node, reply);
+        return;
       case execution_table::attempt_state::forgotten: break;
     }
     const bool has_restarted = request.getReceiverStart() != executions_.start();
@@ -141,13 +143,13 @@ class actor_proxy final : public node_actor {
   void on_request_ended(const request_ended& ended) {
     if (ended.attempt.node == node().id)
       return calls_->on_answer(ended.attempt, std::move(ended.outcome));
-    executions_.complete(ended.attempt, send_reply(ended.attempt, ended.outcome));
+    executions_.complete(ended.attempt, send_reply(ended.attempt, ended.outcome), now());
     schedule_expiry();
   }
 
   frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome) {
     auto reply = make_frame<message::ActorReply>(
-        {0, {node().id, key()}, key(), {}},
+        proxy_envelope(node()),
         [&](message::ActorReply::Builder out) {
           out.setStart(attempt.start);
           out.setSlot(attempt.slot);
@@ -169,12 +171,13 @@ class actor_proxy final : public node_actor {
   }
 
   void send_location(node_id to, const instance_changed& instance) {
-    (void)send_frame<message::ActorLocation>({to, key()}, instance.epoch,
-                                             [&](message::ActorLocation::Builder out) {
-                                               out.setActor(instance.actor);
-                                               out.setStart(executions_.start());
-                                               out.setLive(instance.is_live);
-                                             });
+    const auto fill = [&](message::ActorLocation::Builder out) {
+      out.setActor(instance.actor);
+      out.setStart(executions_.start());
+      out.setLive(instance.is_live);
+    };
+    (void)node().send(
+        to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
   }
 
   void broadcast(const instance_changed& change) {

@@ -1,5 +1,6 @@
 #include "actors/client/calls/execution_table.hpp"
 
+#include "actors/replica/transfer_time.hpp"
 #include "runtime/mutants.hpp"
 
 #include <algorithm>
@@ -21,7 +22,7 @@ execution_table::attempt_state execution_table::admit(const attempt_id& attempt,
   if (attempt.number < used.number) return attempt_state::forgotten;
   if (attempt.number == used.number && !mutant(bug::actor_request_repeated)) return used.state;
   drop_reply(used);
-  used = {attempt.number, attempt_state::running, deadline, {}};
+  used = {attempt.number, attempt_state::running, deadline};
   return attempt_state::unseen;
 }
 
@@ -47,7 +48,7 @@ execution_table::slot* execution_table::find(const attempt_id& attempt) {
 }
 
 /// The stored replies leave half of the room to the replies of the services.
-void execution_table::complete(const attempt_id& attempt, frame reply) {
+void execution_table::complete(const attempt_id& attempt, frame reply, time_point now) {
   auto* used = find(attempt);
   if (used == nullptr || used->state != attempt_state::running) return;
   const bool fits = memory_.bytes() + reply.size() <= memory_.limit() / 2;
@@ -55,6 +56,14 @@ void execution_table::complete(const attempt_id& attempt, frame reply) {
   if (!fits) return;
   memory_.add(reply.size());
   used->reply = std::move(reply);
+  used->sent_at = now;
+}
+
+frame execution_table::repeat_reply(const attempt_id& attempt, time_point now) {
+  auto& used = *find(attempt);
+  if (now < used.sent_at + transfer_time(used.reply.size())) return {};
+  used.sent_at = now;
+  return used.reply;
 }
 
 void execution_table::expire(time_point now) {

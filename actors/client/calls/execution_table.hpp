@@ -29,7 +29,7 @@ class execution_table {
   enum class attempt_state {
     unseen,     ///< The caller must execute the attempt, which is running from now on.
     running,    ///< The attempt has no reply yet.
-    replied,    ///< reply_to() returns the reply.
+    replied,    ///< See repeat_reply().
     forgotten,  ///< The attempt may have been executed, but its reply is gone.
   };
 
@@ -41,10 +41,11 @@ class execution_table {
   /// Returns the state of `attempt`, which is addressed to the table `start`. The caller stops
   /// waiting at `deadline`.
   attempt_state admit(const attempt_id& attempt, std::uint64_t start, time_point deadline);
-  /// Stores the reply to a running attempt, if there is room.
-  void complete(const attempt_id& attempt, frame reply);
-  /// Returns the reply to an attempt in the state `replied`.
-  const frame& reply_to(const attempt_id& attempt) { return find(attempt)->reply; }
+  /// Stores the reply to a running attempt, which was sent at `now`, if there is room.
+  void complete(const attempt_id& attempt, frame reply, time_point now);
+  /// Returns the reply to an attempt in the state `replied`, to be sent again. Returns an empty
+  /// frame while the previous copy of a large reply may still be on its way.
+  frame repeat_reply(const attempt_id& attempt, time_point now);
   /// Drops the replies whose deadline has passed.
   void expire(time_point now);
   bool has_replies() const { return memory_.bytes() > 0; }
@@ -54,7 +55,8 @@ class execution_table {
     std::uint64_t number = 0;
     attempt_state state = attempt_state::forgotten;
     time_point deadline;
-    frame reply;
+    frame reply = {};
+    time_point sent_at = {};
   };
   /// One start of another node's proxy.
   struct origin {

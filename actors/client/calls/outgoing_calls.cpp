@@ -103,8 +103,9 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setType(pending.request.type);
     out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
-  const auto error = proxy_.send_frame<message::ActorRequest>(
-      {sent.instance.node, proxy_.key()}, {}, fill, pending.request.body->sizeInWords() + 24);
+  const auto error = node().send(sent.instance.node, make_frame<message::ActorRequest>(
+                                                         proxy_envelope(node()), fill,
+                                                         pending.request.body->sizeInWords() + 24));
   // Linear backoff, because the instance may hold the request for minutes.
   sent.resend_at = now + transfer_time(pending.bytes) +
                    std::min<duration>(2 * node().timing.heartbeat * ++sent.send_count,
@@ -135,7 +136,7 @@ void outgoing_calls::resend_to(node_id other, const receiver* only) {
 }
 
 void outgoing_calls::query(node_id other) {
-  (void)proxy_.send_frame<message::ActorQuery>({other, proxy_.key()}, {}, [](auto) {});
+  (void)node().send(other, make_frame<message::ActorQuery>(proxy_envelope(node()), [](auto) {}));
 }
 
 // -- Events

@@ -27,6 +27,12 @@
 
 namespace understudy {
 
+/// Returns the envelope of a frame between proxies. No call waits behind another actor's large
+/// frame.
+inline envelope proxy_envelope(const node_context& from, epoch of_instance = {}) {
+  return {0, {from.id, actor_proxy_key()}, actor_proxy_key(), of_instance, /*may_overtake=*/true};
+}
+
 class outgoing_calls {
  public:
   /// `proxy` must own this object. `on_idle` runs whenever the last pending call has ended.

@@ -28,9 +28,10 @@ class ExecutionTable : public testing::Test {
 TEST_F(ExecutionTable, AdmitsAnAttemptOnceAndRepeatsItsReply) {
   EXPECT_EQ(admit(attempt(0, 1)), unseen);
   EXPECT_EQ(admit(attempt(0, 1)), running);
-  table.complete(attempt(0, 1), reply(800));
+  table.complete(attempt(0, 1), reply(800), {});
   ASSERT_EQ(admit(attempt(0, 1)), replied);
-  EXPECT_GT(table.reply_to(attempt(0, 1)).size(), 800u);
+  EXPECT_GT(table.repeat_reply(attempt(0, 1), deadline).size(), 800u);
+  EXPECT_TRUE(table.repeat_reply(attempt(0, 1), deadline).empty());
 }
 
 TEST_F(ExecutionTable, AdmitsTheSlotsInAnyOrderButNoEarlierAttemptOfASlot) {
@@ -38,7 +39,7 @@ TEST_F(ExecutionTable, AdmitsTheSlotsInAnyOrderButNoEarlierAttemptOfASlot) {
   EXPECT_EQ(admit(attempt(0, 2)), unseen);
   EXPECT_EQ(admit(attempt(1, 1)), forgotten);
   EXPECT_EQ(admit(attempt(0, 4)), unseen);
-  table.complete(attempt(0, 2), reply());  // Its caller has given up, and has reused the slot.
+  table.complete(attempt(0, 2), reply(), {});  // Its caller has given up, and has reused the slot.
   EXPECT_EQ(admit(attempt(0, 4)), running);
 }
 
@@ -46,7 +47,7 @@ TEST_F(ExecutionTable, NeedsNoMemoryForTheCallsBehindALongCall) {
   ASSERT_EQ(admit(attempt(0, 1)), unseen);
   for (std::uint64_t number = 2; number < 200'000; ++number) {
     ASSERT_EQ(admit(attempt(1, number)), unseen);
-    table.complete(attempt(1, number), reply());
+    table.complete(attempt(1, number), reply(), {});
   }
   EXPECT_EQ(account->total_held(), reply().size());
   EXPECT_EQ(admit(attempt(0, 1)), running);
@@ -54,8 +55,8 @@ TEST_F(ExecutionTable, NeedsNoMemoryForTheCallsBehindALongCall) {
 
 TEST_F(ExecutionTable, DropsRepliesAtTheirDeadlineOrWithoutRoomButRemembersTheAttempts) {
   for (const std::uint32_t slot : {0u, 1u}) ASSERT_EQ(admit(attempt(slot, slot + 1)), unseen);
-  table.complete(attempt(0, 1), reply(5u << 20));
-  table.complete(attempt(1, 2), reply(5u << 20));
+  table.complete(attempt(0, 1), reply(5u << 20), {});
+  table.complete(attempt(1, 2), reply(5u << 20), {});
   table.expire(deadline - duration{1});
   EXPECT_EQ(admit(attempt(0, 1)), replied);
   EXPECT_EQ(admit(attempt(1, 2)), forgotten);

@@ -176,7 +176,7 @@ void ticket_cluster::request_handover() {
 
 simulated_client& ticket_cluster::client_at(const std::string& node) {
   auto& client = clients_[node];
-  if (!client) client = std::make_unique<simulated_client>(sim_.node(node), "tickets", 0);
+  if (!client) client = std::make_unique<simulated_client>(sim_.node(node), "no service", 0);
   return *client;
 }
 

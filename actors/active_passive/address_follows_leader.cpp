@@ -128,36 +128,48 @@ class leader_watcher final : public node_actor {
                 : subject + " stands in for " + node().name_of(leader_.leader)};
   }
 
-  /// Returns why the node `id` could not take the addresses, or an empty string if it could.
-  std::string problem_of(node_id id) const {
+  /// Returns why the node `id` could not take `address`, or an empty string if it could.
+  std::string problem_of(node_id id, const std::string& address) const {
     const auto& name = node().name_of(id);
     if (!node().links->is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
     if (fitness < address_fitness::doubtful) return {};
-    return name +
-           (fitness == address_fitness::unfit ? " cannot hold it: "
-                                              : " failed to add it last time: ") +
-           reason;
+    return fitness == address_fitness::unfit
+               ? fmt::format("{} cannot hold {}: {}", name, address, reason)
+               : fmt::format("{} failed to add {} last time: {}", name, address, reason);
   }
 
   /// Each node reports its own problem, and the holder reports that it has no standby.
   void report(std::vector<node_id> holders) const {
     constexpr auto advice =
         "repair the interface; a node that failed to add the address counts again after a restart";
+    const bool may_hold = std::erase(holders, node().id) > 0;
+    const bool is_fit = report_of(node().id).fitness < address_fitness::doubtful;
+    publish_standby(may_hold && is_fit && role_.new_role != role::active,
+                    holders.size() + may_hold);
     std::vector<notice> notices;
-    if (std::erase(holders, node().id) > 0 &&
-        report_of(node().id).fitness >= address_fitness::doubtful)
-      notices.push_back(
-          {"the address of " + service_ + " is at risk, because " + problem_of(node().id), advice,
-           /*is_warning=*/true});
+    if (may_hold && !is_fit)
+      notices.push_back({problem_of(node().id, "the address of " + service_), advice,
+                         /*is_warning=*/true});
     std::vector<std::string> problems;
     for (const auto each : holders)
-      if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
+      if (auto problem = problem_of(each, "it"); !problem.empty())
+        problems.push_back(std::move(problem));
     if (role_.new_role == role::active && !holders.empty() && problems.size() == holders.size())
       notices.push_back({fmt::format("no standby could take over the address of {}, because {}",
                                      service_, fmt::join(problems, "; ")),
                          advice});
     node().notices->replace(group_, std::move(notices));
+  }
+
+  /// A service with only one possible holder has no standby by design, and must cause no alert.
+  void publish_standby(bool is_ready, std::size_t holder_count) const {
+    constexpr auto metric = "understudy_vip_standby_ready";
+    const metrics::labels labels{{"group", group_}};
+    if (holder_count < 2) return node().metrics->remove_gauge(metric, labels);
+    node()
+        .metrics->make_gauge(metric, "1 when this node is not active and could take over", labels)
+        .set(is_ready ? 1 : 0);
   }
 
   void notify_supervisor() {

@@ -157,8 +157,9 @@ TEST_P(UnfitNode, GivesWayWhenItsLinkIsDown) {
   const auto second = steady_holder(cluster);
   ASSERT_THAT(second, testing::Not(testing::AnyOf("", first)));
   EXPECT_LT(cluster.tracker().longest_gap(pulled_at, cluster.nodes().now()), 500ms);
-  EXPECT_THAT(notices_of(cluster, first),
-              testing::EndsWith(first + " cannot hold it: the network link is down\n"));
+  EXPECT_THAT(
+      notices_of(cluster, first),
+      "warning: " + first + " cannot hold the address of counter: the network link is down\n");
   EXPECT_EQ(notices_of(cluster, second), "");
 
   cluster.tracker().set_link_up(second, false);

@@ -227,3 +227,61 @@ groups:
         annotations:
           summary: "Several nodes hold the virtual address of {{ $labels.group }}."
           description: "Check the network between the nodes. See docs/patterns/active-passive.md."
+
+      - alert: UnderstudyNoStandby
+        expr: sum by (job, group) (understudy_vip_standby_ready) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No standby could take over the virtual address of {{ $labels.group }}."
+          description: "The command `status` shows why. Repair a standby before the active node fails."
+
+      - alert: UnderstudyStandbyBlocked
+        expr: |
+          understudy_vip_standby_blocked{cause!="unheard_peer"} == 1
+            and on (job, group) sum by (job, group) (understudy_vip_standby_ready) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not take over {{ $labels.group }}. The cause is: {{ $labels.cause }}."
+          description: "The command `status` gives the details. See docs/patterns/active-passive.md."
+
+      - alert: UnderstudyWaitingForOperator
+        expr: understudy_vip_standby_blocked{cause="unheard_peer"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not heard its peer since its start, and will not become active by itself."
+          description: "Start the peer or repair the network. The command `status` says how to proceed if the peer is certainly off."
+
+      - alert: UnderstudyHookFailing
+        expr: understudy_vip_hook_failing == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The hook {{ $labels.hook }} keeps failing on {{ $labels.instance }}."
+          description: "The command `status` shows the error, and the node's log has the hook's output."
+
+      - alert: UnderstudyLeaseFileFailing
+        expr: understudy_vip_lease_file_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write the lease file of {{ $labels.group }}."
+          description: "Free or repair the disk of the node's data directory."
+
+      - alert: UnderstudyNameWithoutBackends
+        expr: max by (job, name) (understudy_name_backends_alive) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "All backends of {{ $labels.name }} are down."
+          description: "The command `status` shows why the checks fail. See docs/patterns/dns.md."
+
+      - alert: UnderstudyBackendDown
+        expr: min by (job, backend) (understudy_backend_alive) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backend {{ $labels.backend }} is down."
+          description: "The command `status` shows why its check fails, and on which nodes."

@@ -424,3 +424,98 @@ tests:
             exp_annotations:
               summary: "The metadata group of understudy has no leader, so joins and moves wait."
               description: "The command `status` names the nodes to start. See docs/operate/scaling.md."
+
+  # Node b's check fails while node c is still ready. Then node c dies.
+  - interval: 1m
+    input_series:
+      - series: 'understudy_vip_standby_ready{job="understudy",instance="a:8101",group="web"}'
+        values: 0x30
+      - series: 'understudy_vip_standby_ready{job="understudy",instance="b:8101",group="web"}'
+        values: 1 0x29
+      - series: 'understudy_vip_standby_ready{job="understudy",instance="c:8101",group="web"}'
+        values: 1x9 stale
+      - series: 'understudy_vip_standby_blocked{job="understudy",instance="b:8101",group="web",cause="check"}'
+        values: 0 1x29
+      - series: 'understudy_vip_standby_blocked{job="understudy",instance="b:8101",group="web",cause="link"}'
+        values: 0x30
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyNoStandby}
+      - {eval_time: 9m, alertname: UnderstudyStandbyBlocked}
+      - {eval_time: 16m, alertname: UnderstudyWaitingForOperator}
+      - eval_time: 16m
+        alertname: UnderstudyNoStandby
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, group: web}
+            exp_annotations:
+              summary: "No standby could take over the virtual address of web."
+              description: "The command `status` shows why. Repair a standby before the active node fails."
+      - eval_time: 16m
+        alertname: UnderstudyStandbyBlocked
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "b:8101", group: web, cause: check}
+            exp_annotations:
+              summary: "b:8101 could not take over web. The cause is: check."
+              description: "The command `status` gives the details. See docs/patterns/active-passive.md."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_vip_standby_blocked{job="understudy",instance="a:8101",group="web",cause="unheard_peer"}'
+        values: 0x4 1x20
+      - series: 'understudy_vip_hook_failing{job="understudy",instance="b:8101",group="web",hook="active"}'
+        values: 0 1 0 0 0 1x20
+      - series: 'understudy_vip_lease_file_failing{job="understudy",instance="b:8101",group="web"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyWaitingForOperator}
+      - {eval_time: 1m, alertname: UnderstudyHookFailing}
+      - {eval_time: 7m, alertname: UnderstudyLeaseFileFailing}
+      - eval_time: 7m
+        alertname: UnderstudyWaitingForOperator
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: "a:8101", group: web, cause: unheard_peer}
+            exp_annotations:
+              summary: "a:8101 has not heard its peer since its start, and will not become active by itself."
+              description: "Start the peer or repair the network. The command `status` says how to proceed if the peer is certainly off."
+      - eval_time: 7m
+        alertname: UnderstudyHookFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: "b:8101", group: web, hook: active}
+            exp_annotations:
+              summary: "The hook active keeps failing on b:8101."
+              description: "The command `status` shows the error, and the node's log has the hook's output."
+      - eval_time: 11m
+        alertname: UnderstudyLeaseFileFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: "b:8101", group: web}
+            exp_annotations:
+              summary: "b:8101 cannot write the lease file of web."
+              description: "Free or repair the disk of the node's data directory."
+
+  # Node b takes the only backend for dead some minutes before node a does.
+  - interval: 1m
+    input_series:
+      - series: 'understudy_name_backends_alive{job="understudy",instance="a:8101",name="www.example.test"}'
+        values: 1x11 0x10
+      - series: 'understudy_name_backends_alive{job="understudy",instance="b:8101",name="www.example.test"}'
+        values: 1x4 0x20
+      - series: 'understudy_backend_alive{job="understudy",instance="a:8101",backend="web1"}'
+        values: 1x11 0x10
+      - series: 'understudy_backend_alive{job="understudy",instance="b:8101",backend="web1"}'
+        values: 1x4 0x20
+    alert_rule_test:
+      - {eval_time: 7m, alertname: UnderstudyBackendDown}
+      - {eval_time: 11m, alertname: UnderstudyNameWithoutBackends}
+      - eval_time: 11m
+        alertname: UnderstudyBackendDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, backend: web1}
+            exp_annotations:
+              summary: "The backend web1 is down."
+              description: "The command `status` shows why its check fails, and on which nodes."
+      - eval_time: 14m
+        alertname: UnderstudyNameWithoutBackends
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, name: www.example.test}
+            exp_annotations:
+              summary: "All backends of www.example.test are down."
+              description: "The command `status` shows why the checks fail. See docs/patterns/dns.md."

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Usage: live_test.py KV AUCTION GUARD ROUTER_ECHO SINGLETON_DESK
+"""Usage: live_test.py KV AUCTION GUARD ROUTER_ECHO SINGLETON_DESK BALANCE
 
 Sends known requests to real nodes, and checks their /metrics: promtool accepts the text, each request counts exactly
 once, and every metric and label that the Grafana dashboard or an alert rule uses exists.
@@ -22,9 +22,9 @@ sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 from browser import find_program
-from cluster import PATIENCE_S, Cluster, wait_for
+from cluster import PATIENCE_S, Cluster, free_port, wait_for
 
-KV, AUCTION, GUARD, ECHO, DESK = (str(pathlib.Path(each).resolve()) for each in sys.argv[1:])
+KV, AUCTION, GUARD, ECHO, DESK, BALANCE = (str(pathlib.Path(each).resolve()) for each in sys.argv[1:])
 PROMTOOL = find_program("promtool")
 labels_seen = collections.defaultdict(set, up=set())  # The label names of each metric of all nodes so far.
 
@@ -96,17 +96,17 @@ class Node:
 def cluster(program, tables, names="abc", secure=False):
     """Starts the nodes, and yields them once all nodes are ready."""
     settings = 'profile = "lan"\n' + ('users = "users.toml"\nanonymous = "operate"\n' if secure else "") + tables
-    guards = {"a": "witness = true", "b": 'interface = "e0"', "c": 'interface = "e0"'} if program == GUARD else {}
-    with Cluster(program, settings, names, redis=program == KV, tls=secure, node_settings=guards) as processes:
+    listeners = {name: f'dns = "127.0.0.1:{free_port()}"' for name in names if program == BALANCE}
+    with Cluster(program, settings, names, redis=program == KV, tls=secure, node_settings=listeners) as processes:
         if secure:
             for command in ["certs init --dir certs", "users add ann --role read --file users.toml",
                             *(f"certs node {name} --dir certs --config cluster.toml" for name in names)]:
                 processes.run(*command.split(), check=True)
         tls = ssl.create_default_context(cafile=processes.directory / "certs/ca.crt") if secure else None
-        processes.start("a" if program == GUARD else names)  # Only a witness runs without the right to add addresses.
+        processes.start(names)
         nodes = [Node(processes, name, tls) for name in processes.processes]
         for node in nodes:
-            wait_for(f"node {node.name} to be ready", lambda: node.values("understudy_vip_active") if program == GUARD
+            wait_for(f"node {node.name} to be ready", lambda: node.http("/readyz")[0] == 200 if program in (GUARD, BALANCE)
                      else set(node.values("understudy_service_ready")) == {1})
         yield nodes
 
@@ -180,8 +180,17 @@ def check_router_and_singleton():
 
 
 def check_guard():
-    with cluster(GUARD, '[vip]\naddresses = ["192.0.2.1/24"]\nsafety = "lease"') as (witness,):
-        witness.expect_requests({})
+    with cluster(GUARD, '[vip]\naddresses = []\n[hook]\nactive = ["/bin/true"]', "ab") as nodes:
+        for metric in ("understudy_vip_active", "understudy_vip_standby_ready"):
+            wait_for(f"one node with {metric}", lambda: sorted(sum((each.values(metric) for each in nodes), [])) == [0, 1])
+        for each in nodes:
+            each.expect_requests({})
+
+
+def check_balance():
+    with cluster(BALANCE, f'[zone]\nname = "example.test"\n[[backend]]\nname = "web"\naddress = "127.0.0.1:{free_port()}"', "a") as (a,):
+        wait_for("the dead backend", lambda: a.values("understudy_name_backends_alive", name="example.test") == [0])
+        a.expect_requests({})
 
 
 def check_queries():
@@ -213,7 +222,7 @@ def check_queries():
 
 with concurrent.futures.ThreadPoolExecutor(3) as pool:  # The checks mostly wait for timeouts.
     checks = [pool.submit(check_pattern, each) for each in ("leader-follower", "leaderless", "leader-leader")]
-    checks += map(pool.submit, (check_entities, check_router_and_singleton, check_guard))
+    checks += map(pool.submit, (check_entities, check_router_and_singleton, check_guard, check_balance))
 for finished in checks:
     finished.result()
 check_queries()

@@ -58,6 +58,13 @@ understudy_test(embedded_test LABEL unit FOLDER embedded COST 70 LINK understudy
 if(TARGET embedded)
   understudy_test_run(embedded_sample LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embedded/sample_test.py $<TARGET_FILE:embedded>)
 endif()
+file(GLOB app_folders RELATIVE ${PROJECT_SOURCE_DIR}/apps ${PROJECT_SOURCE_DIR}/apps/*)
+foreach(folder IN LISTS app_folders)
+  if(TARGET ${folder})
+    list(APPEND bundled_programs $<TARGET_FILE:${folder}>)
+  endif()
+endforeach()
+understudy_test_run(program_restarts LABEL cluster COST 25 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs/restarts_test.py ${bundled_programs})
 understudy_test_run(repair_commands LABEL cluster COST 45
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_damage LABEL cluster COST 20

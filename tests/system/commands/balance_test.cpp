@@ -369,44 +369,9 @@ struct NameServers : Balance {
     EXPECT_EQ(nodes.at(name)->wait(), 0) << nodes.at(name)->output();
     nodes[name] = start(name);
   }
-  /// Expects that `node` lists exactly the name servers `wanted`, each with its address.
-  void expect_servers(unsigned node, const std::map<std::string, std::string>& wanted) const {
-    std::map<std::string, std::string> found;
-    (void)understudy::test::eventually([&] {
-      found.clear();
-      std::istringstream names{dig({"+short", "example.test", "NS"}, node)};
-      for (std::string name; names >> name;)
-        std::istringstream{dig({"+short", name, "A"}, node)} >>
-            found[name.substr(0, name.find('.'))];
-      return found == wanted;
-    });
-    EXPECT_EQ(found, wanted) << "at node " << node;
-  }
 
   std::map<std::string, std::unique_ptr<program>> nodes;
 };
-
-TEST_F(NameServers, KeepTheirPublicAddressesAfterARestart) {
-  write_config(2, 1, R"(ns = { a = "192.0.2.1", b = "192.0.2.2" })", fast_tcp, "0.0.0.0");
-  start_both();
-  for (const auto* name : {"a", "b"}) restart(name);
-  for (const unsigned node : {0u, 1u})
-    expect_servers(node, {{"ns-a", "192.0.2.1"}, {"ns-b", "192.0.2.2"}});
-}
-
-TEST_F(NameServers, ListEachOtherAfterARestartAndAfterAJoin) {
-  write_config(2, 1, "", fast_tcp);
-  start_both();
-  restart("a");
-  std::map<std::string, std::string> wanted{{"ns-a", "127.0.0.1"}, {"ns-b", "127.0.0.1"}};
-  expect_servers(0, wanted);
-  write_config(3, 1, "", fast_tcp);
-  const program joined{
-      balance,
-      {"run", "--config", file, "--node", "c", "--join", "127.0.0.1:" + std::to_string(ports[3])}};
-  wanted["ns-c"] = "127.0.0.1";
-  for (const unsigned node : {0u, 1u, 2u}) expect_servers(node, wanted);
-}
 
 TEST_F(NameServers, ReportAnEditedBackendThatIsNotInEffect) {
   write_config(2, 1, "", fast_tcp);

@@ -144,16 +144,6 @@ TEST_F(Cluster, NodesExitWhenTheLauncherIsKilled) {
   for (auto node : nodes) EXPECT_TRUE(test::wait_for_process_exit(node));
 }
 
-TEST_F(Cluster, KeepsAcknowledgedWritesAcrossARestart) {
-  for (auto expected : {"{\"value\":5}\n", "{\"value\":10}\n"}) {
-    program cluster{counter, command_line("cluster")};
-    ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
-    EXPECT_EQ(add("5").output, expected);
-    cluster.signal(SIGTERM);
-    EXPECT_EQ(cluster.wait(), 0) << cluster.output();
-  }
-}
-
 // systemd and timeout(1) can deliver SIGTERM twice. The duplicate must not abort the graceful
 // shutdown.
 TEST_F(Cluster, TreatsADuplicateSigtermAsOne) {

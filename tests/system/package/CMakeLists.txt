@@ -6,6 +6,9 @@ if(TARGET us_app AND TARGET counter)
                               -DCOMPILER=${CMAKE_CXX_COMPILER} "-DSANITIZE=${UNDERSTUDY_SANITIZE}"
                               -P ${CMAKE_CURRENT_SOURCE_DIR}/package_test.cmake)
   set_tests_properties(package_test PROPERTIES FIXTURES_SETUP starter)
+  understudy_test_run(starter_restarts LABEL package
+                      COMMAND ${PROJECT_SOURCE_DIR}/tests/system/programs/restarts_test.py ${CMAKE_BINARY_DIR}/package/shop/build/shop)
+  set_tests_properties(starter_restarts PROPERTIES FIXTURES_REQUIRED starter)
 endif()
 
 # Builds a project in each of the ways to add the library.

@@ -1,0 +1,298 @@
+#!/usr/bin/env python3
+"""Usage: restarts_test.py PROGRAM...
+
+Takes each bundled program with three nodes through a first start, a restart of each node, a restart of all, a join and `settings apply`.
+After each step, the program must accept a write, and every node must give the answer that all writes so far imply. A feature that all
+programs share can break just one of them, so every program in apps/ needs a row in ROWS.
+"""
+
+import collections
+import concurrent.futures
+import hmac
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import urllib.request
+
+sys.dont_write_bytecode = True
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+sys.path.insert(0, str(ROOT / "tests" / "support"))
+from cluster import PATIENCE_S, Cluster, free_port, request
+
+PROFILE = 'profile = "lan"\n'
+
+
+def tables_of(sample):
+    """Returns the tables of the services in a configuration file of the repository."""
+    text = (ROOT / sample).read_text().partition("[[node]]")[0]
+    return "".join(text.partition("[service.")[1:])
+
+
+class Row(Cluster):
+    """The nodes of one program. Write number n counts from 1, and may be repeated until it succeeds."""
+
+    is_elastic = True  # False if the program has neither joins nor shared settings.
+
+    def __init__(self, program, settings, **options):
+        self.own_ports = collections.defaultdict(free_port)  # For a protocol of the program.
+        super().__init__(program, PROFILE + settings, joiners="d", **options)
+
+    def write(self, node, n):
+        """Returns true once write number `n` has succeeded."""
+        return True
+
+    def answer(self, node):
+        raise NotImplementedError
+
+    def expected(self, n):
+        """Returns the right answer() after `n` writes."""
+        raise NotImplementedError
+
+    def edit_settings(self):
+        """Changes a setting in the file that takes effect at a restart."""
+        self.config.write_text(self.config.read_text() + "[log]\nretain_seconds = 3600\n")
+
+    def call(self, node, path, body=None, key=None):
+        """Returns the reply of a service, or None."""
+        status, reply = self.request(node, "GET" if body is None else "POST", "/api/v1/services/" + path, body,
+                                     {"Idempotency-Key": f"write-{key}"} if key else {})
+        return reply if status == 200 else None
+
+
+def service(sample, write, read, expected):
+    """Returns the row of a program with an HTTP API. `write` maps n to a path and a body, and `read` maps a function like Row.call() to the
+    answer."""
+
+    class Service(Row):
+        def __init__(self, program):
+            super().__init__(program, tables_of(sample))
+
+        def write(self, node, n):
+            return write is None or self.call(node, *write(n), key=n) is not None
+
+        def answer(self, node):
+            return read(lambda *request: self.call(node, *request) or {})
+
+        def expected(self, n):
+            return expected(n)
+
+    return Service
+
+
+class Embedded(Row):
+    """The first nodes run inside the sample's web server, which has no option to join."""
+
+    def __init__(self, program):
+        super().__init__(program, tables_of("apps/embedded/embedded.toml"))
+
+    def start(self, nodes):
+        for node in nodes:
+            if node in self.joiners:
+                super().start(node)
+                continue
+            with open(self.directory / f"{node}.log", "ab") as log:
+                self.processes[node] = subprocess.Popen([self.program, "serve", self.config.name, node, str(self.own_ports[node])], stdout=log,
+                                                        stderr=log, cwd=self.directory, env=os.environ | {"WEBHOOK_SECRET": "secret"})
+
+    def write(self, node, n):
+        body = json.dumps({"event": n, "customer": "ann", "cents": 10}).encode()
+        port = self.own_ports["a" if node in self.joiners else node]
+        signature = {"X-Signature": hmac.new(b"secret", body, "sha256").hexdigest()}
+        with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/webhook", body, signature), timeout=PATIENCE_S):
+            return True
+
+    def answer(self, node):
+        port, header = (self.ports[node], "Understudy-Caller") if node in self.joiners else (self.own_ports[node], "X-Forwarded-User")
+        return request(port, "GET", "/api/v1/services/payments/account/ann/Balance", headers={header: "ann"})[1]
+
+    def expected(self, n):
+        return {"cents": 10 * n, "count": n}
+
+
+class Starter(service("apps/starter/shop.toml", None, lambda call: len(call("shop/customer/ann").get("tickets", [])), lambda n: n)):
+    def write(self, node, n):
+        return all(self.call(node, f"shop/ticket/t{n}/{step}", {"customer": "ann"}, f"{step}-{n}") is not None for step in ("Hold", "Buy"))
+
+
+class Workers(Row):
+    def __init__(self, program):
+        super().__init__(program, "")
+
+    def answer(self, node):
+        return self.call(node, "dispatcher/CountPrimes", {"below": 1000})
+
+    def expected(self, n):
+        return {"count": 168, "nodes": sorted(self.processes)}
+
+
+class Kv(Row):
+    def __init__(self, program):
+        super().__init__(program, tables_of("demo.toml"), redis=True)
+
+    def send(self, node, command):
+        with socket.create_connection(("127.0.0.1", self.redis_ports[node]), PATIENCE_S) as connection:
+            connection.sendall(f"{command}\r\nQUIT\r\n".encode())
+            return connection.makefile().readline().strip()
+
+    def write(self, node, n):
+        return self.send(node, f"SET key{n} x") == "+OK"
+
+    def answer(self, node):
+        return self.send(node, "DBSIZE")
+
+    def expected(self, n):
+        return f":{n}"
+
+
+class Balance(Row):
+    """Nodes a and b have public addresses, and the others are listed as they listen. The backend web2 is dead."""
+
+    PUBLIC = {"a": "192.0.2.1", "b": "192.0.2.2"}
+
+    def __init__(self, program):
+        self.web_port, self.live = free_port(), ["127.0.0.1"]
+        self.servers = [socket.create_server((f"127.0.0.{number}", self.web_port), backlog=4096) for number in (1, 3)]
+        public = ", ".join(f'{node} = "{address}"' for node, address in self.PUBLIC.items())
+        super().__init__(program, f'[zone]\nname = "example.test"\nns = {{ {public} }}\n' + self.backend(1) + self.backend(2))
+
+    def backend(self, number):
+        return f'[[backend]]\nname = "web{number}"\nserves = "www"\naddress = "127.0.0.{number}:{self.web_port}"\n'
+
+    def _locations(self, node):
+        yield from super()._locations(node)
+        yield "dns", f"{'0.0.0.0' if node in self.PUBLIC else '127.0.0.1'}:{self.own_ports[node]}"
+
+    def edit_settings(self):
+        self.config.write_text(self.config.read_text().replace(self.backend(2), self.backend(3)))
+        self.live.append("127.0.0.3")
+
+    def dig(self, node, *question):
+        return sorted(subprocess.run(["dig", "@127.0.0.1", "-p", str(self.own_ports[node]), "+short", *question],
+                                     stdout=subprocess.PIPE, text=True).stdout.split())
+
+    def answer(self, node):
+        servers = [f"ns-{each}.example.test" for each in self.ports]
+        return self.dig(node, "www.example.test"), self.dig(node, "example.test", "NS"), self.dig(node, *servers)
+
+    def expected(self, n):
+        nodes = sorted(self.processes)
+        return self.live, [f"ns-{node}.example.test." for node in nodes], sorted(self.PUBLIC.get(node, "127.0.0.1") for node in nodes)
+
+
+class Guard(Row):
+    """Without addresses, the nodes need no privileges. The write puts node c into maintenance, which must outlast each restart."""
+
+    is_elastic = False
+
+    def __init__(self, program):
+        super().__init__(program, '[vip]\naddresses = []\nsafety = "lease"\n', node_settings={"c": "priority = 200"})
+
+    def write(self, node, n):
+        return n > 1 or self.request("c", "POST", "/api/v1/maintenance/on")[0] == 200
+
+    def wait_until_ready(self):
+        for node in "ab":
+            self.wait_until(f"node {node} to be ready", lambda: self.get(node, "/readyz"))
+
+    def answer(self, node):
+        """Returns the roles of all nodes, and the role of the node that `node` takes for the active one."""
+        def group(at):
+            return (self.request(at, "GET", "/api/v1/status")[1] or {}).get("services", [{}])[0]
+
+        active = group(node).get("leader")
+        return sorted(group(each).get("role", "") for each in "abc"), active and group(active).get("role")
+
+    def expected(self, n):
+        return ["active", "ineligible", "passive"], "active"
+
+
+ROWS = {
+    "auction": service("apps/auction/auction.toml", lambda n: ("house/account/ann/Deposit", {"amount": 10}),
+                       lambda call: call("house/account/ann"), lambda n: {"balance": 10 * n}),
+    "balance": Balance,
+    "chat": service("apps/chat/chat.toml", lambda n: ("chat/room/hall/Say", {"text": str(n)}),
+                    lambda call: [post["text"] for post in call("chat/room/hall/Since", {}).get("posts", [])],
+                    lambda n: [str(i + 1) for i in range(n)]),
+    "counter": service("apps/counter/counter.toml", lambda n: ("counter/counter/visits/Add", {"amount": 1}),
+                       lambda call: call("counter/counter/visits"), lambda n: {"value": n}),
+    "embedded": Embedded,
+    "guard": Guard,
+    "kv": Kv,
+    "orders": service("apps/orders/orders.toml", lambda n: ("orders/product/tea/Restock", {"count": 5}),
+                      lambda call: call("orders/product/tea"), lambda n: {"stock": 5 * n}),
+    "starter": Starter,
+    "tags": service("apps/tags/tags.toml", lambda n: ("tags/item/hat/Tag", {"add": [f"{n:02}"]}),
+                    lambda call: sorted(call("tags/item/hat").get("tags", [])), lambda n: [f"{i + 1:02}" for i in range(n)]),
+    "throttle": service("apps/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
+    "workers": Workers,
+}
+WITHOUT_NODES = {"cli", "lab"}
+
+
+class Walk:
+    """Takes the nodes of one row through the steps."""
+
+    def __init__(self, row):
+        self.row, self.writes = row, 0
+
+    def check(self, step, writer):
+        row, answers = self.row, {}
+        self.writes += 1
+        try:
+            row.wait_until("a write", lambda: row.write(writer, self.writes))
+            for node in row.processes:
+                row.wait_until(f"the right answer of node {node}",
+                               lambda: answers.update({node: row.answer(node)}) or answers[node] == row.expected(self.writes))
+            row.wait_until_ready()
+        except (RuntimeError, TimeoutError) as error:
+            raise AssertionError(f"{row.program.name}, after {step}: {error}; expected {row.expected(self.writes)}, got {answers}") from None
+
+    def restart(self, nodes):
+        stopping = {node: self.row.processes.pop(node) for node in nodes}
+        for process in stopping.values():
+            process.terminate()
+        codes = {node: process.wait(PATIENCE_S) for node, process in stopping.items()}
+        assert not any(codes.values()), f"{self.row.program.name} exited with {codes}"
+        self.row.start(nodes)
+
+    def run(self):
+        row = self.row
+        row.start("abc")
+        self.check("the first start", "a")
+        if row.is_elastic:  # A node that restarts without the stored settings would only read its file again.
+            row.wait_until("the stored settings", lambda: all((row.directory / node / "cluster-view").exists() for node in "abc"))
+        for node in "abc":
+            self.restart(node)
+            self.check(f"a restart of node {node}", node)
+        self.restart("abc")
+        self.check("a restart of all nodes", "b")
+        if not row.is_elastic:
+            return
+        row.start("d")
+        self.check("a join", "d")
+        row.edit_settings()
+        row.wait_until("the settings to be applied", lambda: subprocess.run(
+            [row.program, "settings", "apply", "--config", row.config], capture_output=True).returncode == 0)
+        for node in "abcd":
+            row.wait_until(f"the settings to reach node {node}",
+                           lambda: (row.request(node, "GET", "/api/v1/status")[1] or {}).get("settings_outdated"))
+        self.restart("abcd")
+        self.check("settings apply and a restart", "c")
+        row.wait_until_healthy("d")
+
+
+def walk(program):
+    with ROWS["starter" if program.name == "shop" else program.name](program) as row:
+        Walk(row).run()
+
+
+folders = {each.name for each in (ROOT / "apps").iterdir() if each.is_dir()} - WITHOUT_NODES
+assert folders == set(ROWS), f"these programs need a row, or no longer exist: {folders ^ set(ROWS)}"
+programs = [path for each in sys.argv[1:] if (path := pathlib.Path(each)).name not in WITHOUT_NODES]
+with concurrent.futures.ThreadPoolExecutor(len(programs)) as pool:  # The rows mostly wait for elections and leases.
+    walks = [pool.submit(walk, each) for each in programs]
+failures = [f"{program.name}: {each.exception()!r}" for program, each in zip(programs, walks) if each.exception()]
+sys.exit("\n".join(failures) or 0)

@@ -18,7 +18,7 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
   curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format lld doxygen \
-  python3 python3-jsonschema chromium chromium-driver nginx-light strace
+  python3 python3-jsonschema chromium chromium-driver nginx-light strace unbound
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 PACKAGES += $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 

@@ -14,9 +14,11 @@ sys.dont_write_bytecode = True
 
 from chart import check_chart
 from machines import check_machines
+from nginx import check_nginx
 from packages import Packages
 from support import Failure, Network, expect, run, step
 
+PARTS = ("machines", "nginx", "chart")
 # The Debian package of each program.
 DEBIAN_TOOLS = {"buildah": "buildah", "bwrap": "bubblewrap", "curl": "curl", "debootstrap": "debootstrap", "file": "file",
                 "ip": "iproute2", "openssl": "openssl", "redis-cli": "redis-tools", "systemd-nspawn": "systemd-container"}
@@ -46,13 +48,16 @@ def check(build, parts):
 
     packages = Packages(build, work)
     packages.bootstrap()
-    shop = packages.build_starter()
-    system = packages.install_programs() if "machines" in parts else None
+    shop = packages.build_starter() if parts & {"machines", "chart"} else None
+    system = packages.install_programs() if parts & {"machines", "nginx"} else None
+    web_system = packages.add_nginx(system) if "nginx" in parts else None
     images = packages.build_images(shop) if "chart" in parts else None
 
     network = Network()
-    if system:
+    if "machines" in parts:
         check_machines(system, shop, network)
+    if web_system:
+        check_nginx(web_system, network)
     if images:
         check_chart(images, network, work / "kubernetes")
     step("all checks have passed")
@@ -61,7 +66,7 @@ def check(build, parts):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory in which `make package` has run")
-    parser.add_argument("--only", choices=("machines", "chart"), help="skip the other part")
+    parser.add_argument("--only", choices=PARTS, help="skip the other parts")
     options = parser.parse_args()
     build = options.build.resolve()
 
@@ -78,7 +83,7 @@ def main():
         os.execvp("unshare", ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
                               "sh", "-c", '"$@"; exit $?', "sh", sys.executable, *sys.argv])
     try:
-        check(build, [options.only] if options.only else ["machines", "chart"])
+        check(build, {options.only} if options.only else set(PARTS))
     except Failure as failure:
         sys.exit(f"FAILED: {failure}\nThe systems and the logs are in {build}/check-deploy/work.")
 

@@ -63,8 +63,8 @@ class Machine:
 
     def __init__(self, name, address, system, network):
         self.name = name
-        self.root = system.with_name(f"machine-{name}")
-        self._address = address
+        self.root = system.with_name(f"{system.name}-{name}")
+        self.address = address
         run("cp", "-a", "--reflink=auto", system, self.root)
         (self.root / "etc/hostname").write_text(name + "\n")
         network.add_host(address)
@@ -76,7 +76,7 @@ class Machine:
         self._nspawn = start(
             self.root.with_suffix(".log"), "sh", "-c", 'echo $$ >"$0" && exec "$@"', self._cgroup / "cgroup.procs",
             "systemd-nspawn", "--boot", "--directory", self.root, "--register=no", "--keep-unit", "--link-journal=no",
-            "--console=read-only", "--capability=CAP_NET_ADMIN", f"--network-namespace-path=/run/netns/{self._address}")
+            "--console=read-only", "--capability=CAP_NET_ADMIN", f"--network-namespace-path=/run/netns/{self.address}")
         init = self._cgroup / "payload/init.scope/cgroup.procs"
         self._init = wait_until(f"{self.name} runs systemd", lambda: init.exists() and init.read_text().split())[0]
         wait_until(f"{self.name} has booted",
@@ -101,6 +101,21 @@ class Machine:
     def unit(self, key, program="kv"):
         """Returns a property of the unit understudy@PROGRAM."""
         return self.run(f"systemctl show --value --property {key} understudy@{program}").strip()
+
+
+@contextlib.contextmanager
+def booted(names, system, network):
+    """Yields running machines with the addresses 10.0.0.1, 10.0.0.2 and so on."""
+    # systemd-nspawn then uses only cgroup v2, even on a machine that also has cgroup v1.
+    if run("stat", "-f", "-c", "%T", "/sys/fs/cgroup").strip() != "cgroup2fs":
+        run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
+    machines = [Machine(name, f"10.0.0.{number}", system, network) for number, name in enumerate(names, 1)]
+    with contextlib.ExitStack() as cleanup:
+        for machine in machines:
+            cleanup.callback(network.remove_host, machine.address)
+            machine.boot()
+            cleanup.callback(machine.shut_down)
+        yield machines
 
 
 def check_unit(machine):
@@ -194,14 +209,7 @@ def check_upgrade_and_removal(machine, cluster):
 
 def check_machines(system, shop, network):
     step("booting three machines")
-    # systemd-nspawn then uses only cgroup v2, even on a machine that also has cgroup v1.
-    if run("stat", "-f", "-c", "%T", "/sys/fs/cgroup").strip() != "cgroup2fs":
-        run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
-    machines = [Machine(name, f"10.0.0.{number}", system, network) for number, name in enumerate("abc", 1)]
-    with contextlib.ExitStack() as cleanup:
-        for machine in machines:
-            machine.boot()
-            cleanup.callback(machine.shut_down)
+    with booted("abc", system, network) as machines:
         check_unit(machines[0])
         cluster = Cluster(machines, system.with_name("workstation"))
         check_restarts(machines[2], cluster)

@@ -63,6 +63,14 @@ class Packages:
         self._run_in(root, f"{APT_INSTALL} systemd dbus; apt-get clean")
         return root
 
+    def add_nginx(self, system):
+        """Returns a copy of `system` that also has nginx, and the tools that administrators use in checks."""
+        step("installing nginx")
+        root = self.work / "web"
+        run("cp", "-a", "--reflink=auto", system, root)
+        self._run_in(root, f"{APT_INSTALL} nginx-light procps psmisc; apt-get clean")
+        return root
+
     def build_images(self, shop):
         """Builds the images of the manual. Returns the root directory of each image, by name."""
         step("building deploy/Dockerfile, and an image of the starter")

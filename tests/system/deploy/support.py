@@ -58,12 +58,11 @@ def wait_until(what, condition, seconds=180):
     return value
 
 
-def manual(name):
-    """Returns the code block of docs/operate/deploy.md that follows the comment `<!-- check: NAME -->`."""
-    page = (SOURCE / "docs/operate/deploy.md").read_text()
-    block = re.search(rf"<!-- check: {re.escape(name)} -->\n```\w*\n(.*?)```", page, re.DOTALL)
-    expect(block, f"docs/operate/deploy.md has no block '{name}'")
-    return block[1]
+def manual(name, page="docs/operate/deploy.md"):
+    """Returns the code block or the table of `page` that follows the comment `<!-- check: NAME -->`."""
+    block = re.search(rf"<!-- check: {re.escape(name)} -->\n(?:```\w*\n(.*?)```|(\|.*?\n)\n)", (SOURCE / page).read_text(), re.DOTALL)
+    expect(block, f"{page} has no block '{name}'")
+    return block[1] or block[2]
 
 
 class Network:

@@ -37,7 +37,6 @@ class leader_watcher final : public node_actor {
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
         group_(group.name),
-        vip_(group.vip),
         interval_(group.timing.heartbeat),
         judge_(first_hold_timeouts * this->node().timing.election_timeout_min),
         leader_(this->node().leaders->find(replica_key(service_))) {}
@@ -85,9 +84,9 @@ class leader_watcher final : public node_actor {
   }
 
   std::string find_obstacle() const {
-    if (!vip_->is_link_up()) return "the network link is down";
-    // All nodes of a new cluster wait for the first view, which is no reason to move the leader.
-    const bool is_kept_out = role_.new_role == role::ineligible && !node().view()->is_provisional;
+    // All nodes of a new cluster are excluded until the first view, which must not move the leader.
+    const bool is_kept_out = role_.new_role == role::ineligible &&
+                             role_.cause != active_passive::obstacle_kind::excluded;
     return is_kept_out ? role_.reason : "";
   }
 
@@ -179,7 +178,6 @@ class leader_watcher final : public node_actor {
 
   std::string service_;
   std::string group_;
-  std::shared_ptr<vip_manager> vip_;
   duration interval_;
   active_passive::fitness_judge judge_;
   partition_leader leader_;

@@ -340,7 +340,12 @@ class active_actor final : public role_base {
     vip().acquire(held_until_, handle(), [this](const status& released) {
       // An attempt that came too late says nothing about the interface.
       if (group().on_acquire && now() < held_until_) group().on_acquire(released);
-      if (is_ending() || released) return;
+      if (is_ending()) return;
+      if (released) return view().acquire_error.clear();
+      if (now() < held_until_ && view().local.link_error.empty()) {
+        view().acquire_error = released.error().text;
+        view().backoff.record_failure(now());
+      }
       view().campaign_not_before = now() + std::chrono::seconds{1};
       // Another program may have added the addresses to this interface.
       view().conflict_probe_done = false;

@@ -65,6 +65,8 @@ struct group_tracker {
   bool has_met_group = false;
   /// Why fencing has failed. Cleared once a node is active.
   std::string fence_error;
+  /// Why the last attempt to add the virtual IPs has failed, or empty.
+  std::string acquire_error;
   /// True if the node could not remove the virtual IPs when it last stepped down.
   bool release_failed = false;
   understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.

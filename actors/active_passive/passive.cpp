@@ -91,10 +91,11 @@ class passive_actor final : public role_base {
     const auto generation = ++timer_generation_;
     // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
     // instead of spinning.
-    const auto delay_min = is_blocked() ? timing().heartbeat : duration{0};
-    after(std::max(takeover_deadline() - now(), delay_min), [this, generation] {
-      if (!is_ending() && timer_generation_ == generation) check_takeover();
-    });
+    const auto remaining = std::max(takeover_deadline() - now(), duration{0});
+    after(remaining == duration{0} && is_blocked() ? timing().heartbeat : remaining,
+          [this, generation] {
+            if (!is_ending() && timer_generation_ == generation) check_takeover();
+          });
   }
 
   void become_candidate() {
@@ -196,8 +197,9 @@ class passive_actor final : public role_base {
     probing_ = false;
     view().conflict_probe_done = true;
     auto& conflict = view().address_conflict = find_address_conflict(holders);
-    if (!conflict.empty()) return transition_to(role::ineligible, conflict);
-    check_takeover();
+    if (conflict.empty()) return check_takeover();
+    view().acquire_error.clear();  // The conflict explains that failure, and its end is noticed.
+    transition_to(role::ineligible, conflict);
   }
 
   void probe_for_conflict() {

@@ -99,6 +99,7 @@ enum class obstacle_kind : unsigned char {
   listening,     ///< The node has just started, and listens for the active node.
   unheard_peer,  ///< The node may not fence a peer that it has not heard since its start.
   fence,         ///< The last attempt to fence a peer has failed.
+  address,       ///< The last attempt to add the addresses has failed.
   majority,      ///< Too few granters could grant the lease.
   workload,      ///< The node is active, but its workload does not work yet.
 };

@@ -106,6 +106,9 @@ obstacle takeover_rules::standby_obstacle() const {
   if (auto found = lease_obstacle(view_.current_active(now_, group_.timing.heartbeat_timeout())))
     return found;
   if (auto found = startup_obstacle()) return found;
+  if (!view_.acquire_error.empty() && group_.selector_name.empty())
+    return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
+            "repair the interface, and restart the node"};
   if (view_.fence_error.empty()) return {};
   return {obstacle_kind::fence, view_.fence_error,
           "repair the hook fence; if the silent nodes are certainly down, run `guard takeover "
@@ -114,12 +117,12 @@ obstacle takeover_rules::standby_obstacle() const {
 }
 
 bool takeover_rules::is_reluctant() const {
-  const auto would_be_fenced = [this](node_id each) {
-    // The active node accounts for itself when it hands over.
-    return is_silent(each) || !(state_of(each).hears_this_node || state_of(each).is_active());
-  };
-  return view_.backoff.is_backing_off(now_) || lease_obstacle({}) ||
-         std::ranges::any_of(unaccounted_rivals(true), would_be_fenced);
+  if (view_.backoff.is_backing_off(now_) || lease_obstacle({})) return true;
+  // The active node accounts for itself in a handover. After its failure, any successor must fence.
+  const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());
+  return !active.is_none() && std::ranges::any_of(unaccounted_rivals(true), [&](node_id each) {
+    return each != active && (is_silent(each) || !state_of(each).hears_this_node);
+  });
 }
 
 std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const {

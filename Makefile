@@ -120,10 +120,11 @@ soak: build
 
 # docs/internals/testing.md explains the sweep. Each core runs seeds of its own. With SEED, runs only that seed.
 swarm: configured
-	@cmake --build $(BUILD) -j $(JOBS) --target swarm_test
+	@cmake --build $(BUILD) -j $(JOBS) --target swarm_test active_passive_test
 ifdef SEED
 	@UNDERSTUDY_SEED=$(SEED) UNDERSTUDY_ONLY=$(ONLY) $(BUILD)/tests/swarm_test --gtest_brief=1 --gtest_filter='Swarm.*'
 else
+	@UNDERSTUDY_SWARM_SECONDS=$$(($(SWARM_SECONDS) / 10)) $(BUILD)/tests/active_passive_test --gtest_brief=1 --gtest_filter='GuardSweep.*'
 	@seq $(JOBS) | UNDERSTUDY_SWARM_SECONDS=$(SWARM_SECONDS) xargs -P $(JOBS) -I{} $(BUILD)/tests/swarm_test --gtest_brief=1 --gtest_filter='Swarm.*'
 endif
 

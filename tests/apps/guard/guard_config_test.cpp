@@ -68,6 +68,19 @@ active = ["/usr/local/bin/notify", "x"]
   EXPECT_EQ((*read).hooks.active.size(), 2u);
 }
 
+TEST(GuardConfig, NeedsNoInterfaceWithAnEmptyListOfAddresses) {
+  auto text = config_with("[\"10.0.0.100/24\", \"fd00::100/64\"]", "[]");
+  EXPECT_EQ(error_of(text.erase(text.rfind("interface"))), "");
+  EXPECT_NE(error_of(config_with("addresses =", "# addresses =")).find("addresses: missing"),
+            std::string::npos);
+}
+
+TEST(GuardConfig, RefusesAListeningTimeThatALeaseMakesNeedless) {
+  const auto text = config_with("[vip]", "[vip]\nsafety = \"lease\"\nstartup_listen_ms = 5");
+  EXPECT_NE(error_of(text).find("vip.startup_listen_ms: has no effect"), std::string::npos);
+  EXPECT_EQ((*parse(valid_config, "guard.toml")).timing.startup_listen, 10s);
+}
+
 TEST(GuardConfig, ReportsEachErrorInOneLineWithFileLineAndKey) {
   const std::vector<std::pair<std::string, std::string>> cases{
       {config_with("priority = 150", "prioritty = 150"),

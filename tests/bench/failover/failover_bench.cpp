@@ -9,6 +9,8 @@
 // - link: the link of the active host goes down at the switch.
 // - stop: SIGTERM, which causes a planned handover.
 //
+// To measure another build of guard, set UNDERSTUDY_GUARD to its path.
+//
 // Requires root. The keepalived rows require keepalived. The benchmark cleans up on exit.
 #include "tests/bench/failover/keepalived_hosts.hpp"
 #include "tests/system/namespaces/guard_hosts.hpp"

@@ -12,6 +12,15 @@
 
 namespace understudy::test {
 
+namespace {
+
+std::string guard_program() {
+  const auto* other = std::getenv("UNDERSTUDY_GUARD");
+  return other != nullptr ? other : GUARD_PROGRAM;
+}
+
+}  // namespace
+
 guard_hosts::guard_hosts(guard_options options) : probed_hosts(options.hosts) {
   if (options.second_path) net().add_second_switch();
   std::array<char, 32> name{"/tmp/guard-test-XXXXXX"};
@@ -26,10 +35,11 @@ void guard_hosts::issue_certificate(const std::string& host, const std::string& 
   const auto from = directory_ + "/" + authority;
   std::string output;
   if (!std::filesystem::exists(from))
-    run_command({GUARD_PROGRAM, "certs", "init", "--dir", from}, &output);
-  EXPECT_EQ(run_command({GUARD_PROGRAM, "certs", "node", host, "--dir", from, "--config", config_},
-                        &output),
-            0)
+    run_command({guard_program(), "certs", "init", "--dir", from}, &output);
+  EXPECT_EQ(
+      run_command({guard_program(), "certs", "node", host, "--dir", from, "--config", config_},
+                  &output),
+      0)
       << output;
   std::filesystem::copy(
       from + "/" + host, directory_ + "/" + host + ".tls",
@@ -50,9 +60,8 @@ guard_hosts::~guard_hosts() {
 void guard_hosts::write_config(const guard_options& options) {
   std::ofstream file{config_};
   file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[vip]\naddresses = "
-          "[\""
-       << address << "/24\"]\n"
-       << options.vip << "\n"
+       << (options.has_address ? "[\"" + std::string{address} + "/24\"]\n" : "[]\n") << options.vip
+       << "\n"
        << options.extra_tables << "\n";
   int number = 0;
   for (const auto& host : hosts()) {
@@ -62,7 +71,7 @@ void guard_hosts::write_config(const guard_options& options) {
          << "\"\npriority = " << 200 - number << "\n";
     if (host == options.witness)
       file << "witness = true\n";
-    else
+    else if (options.has_address)
       file << "interface = \"e0\"\n";
     if (options.tls) file << "tls = \"" << directory_ << "/" << host << ".tls\"\n";
     if (options.second_path) file << "second_address = \"10.78.0." << n << ":7102\"\n";
@@ -71,7 +80,7 @@ void guard_hosts::write_config(const guard_options& options) {
 
 void guard_hosts::start(const std::string& host) {
   const netns_guard in_namespace{net(), host};
-  pids_[host] = spawn_program({GUARD_PROGRAM, "run", "--config", config_, "--node", host},
+  pids_[host] = spawn_program({guard_program(), "run", "--config", config_, "--node", host},
                               directory_ + "/" + host + ".log");
 }
 
@@ -107,7 +116,7 @@ std::string guard_hosts::log(const std::string& host) const {
 int guard_hosts::command(const std::string& host, const std::vector<std::string>& arguments,
                          std::string& output) {
   const netns_guard in_namespace{net(), host};
-  std::vector<std::string> all{GUARD_PROGRAM};
+  std::vector<std::string> all{guard_program()};
   all.insert(all.end(), arguments.begin(), arguments.end());
   return run_command(all, &output);
 }

@@ -1,6 +1,6 @@
 #pragma once
 /// Test fixture that runs one real guard process on each host of a `probed_hosts` network. All
-/// processes share one configuration file.
+/// processes share one configuration file. UNDERSTUDY_GUARD names another build of guard to run.
 
 #include "tests/system/namespaces/probed_hosts.hpp"
 
@@ -18,6 +18,7 @@ struct guard_options {
   /// Whether the hosts also exchange heartbeats over a second switch.
   bool second_path = false;
   bool tls = false;
+  bool has_address = true;  ///< If false, the nodes have neither an address nor an interface.
 };
 
 class guard_hosts : public probed_hosts {
@@ -26,6 +27,8 @@ class guard_hosts : public probed_hosts {
   ~guard_hosts();
 
   const std::string& config() const { return config_; }
+  /// Returns the directory that contains each host's data directory, named after the host.
+  const std::string& directory() const { return directory_; }
 
   /// Replaces the host's certificate files with files from the authority named `authority`, which
   /// is created on first use.

@@ -83,7 +83,8 @@ TEST_F(Guard, WithTlsTakesOverAndTheRestartedNodeStaysPassive) {
 
 // acassen/keepalived#1895: a wrong key made two nodes active.
 TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilRestartedWithTheRightCertificate) {
-  hosts_ = std::make_unique<guard_hosts>(guard_options{.tls = true});
+  hosts_ = std::make_unique<guard_hosts>(
+      guard_options{.vip = "heartbeat_ms = 100\nstartup_listen_ms = 0\n", .tls = true});
   hosts().issue_certificate("b", "other");
   hosts().start("a");
   ASSERT_TRUE(hosts().answered_by("a"));
@@ -104,7 +105,8 @@ TEST_F(Guard, WithAWrongCertificateTakesNoAddressUntilRestartedWithTheRightCerti
 }
 
 TEST_F(Guard, ThatCannotReachTheTcpPortOfAnActivePeerTakesNoAddress) {
-  hosts_ = std::make_unique<guard_hosts>(guard_options{.tls = true});
+  hosts_ = std::make_unique<guard_hosts>(
+      guard_options{.vip = "heartbeat_ms = 100\nstartup_listen_ms = 0\n", .tls = true});
   for (const auto* host : {"a", "b"})
     run_command({"ip", "netns", "exec", hosts().net().namespace_of(host), "nft",
                  "add table ip t; add chain ip t c { type filter hook input priority 0; }; "

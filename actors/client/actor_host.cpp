@@ -3,13 +3,39 @@
 #include <understudy/service.hpp>
 
 #include "actors/client/calls/actor_proxy.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/node/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <utility>
 
 namespace understudy::detail {
+
+namespace {
+
+/// Returns the request limit, under which a reply fits into a frame. The limit also applies to a
+/// caller on this node, so that the placement changes no outcome.
+std::size_t actor_reply_bytes_max(const node_context& node) {
+  // An entity's handler gets two fifths of the request limit.
+  return node.entity_host ? node.entity_host->handler_bytes_max() / 2 * 5
+                          : request_limits{}.bytes_max;
+}
+
+/// Returns the function with which a responder completes `request`.
+deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::size_t bytes_max) {
+  return [request = std::move(request), bytes_max](bool is_done, std::string content,
+                                                   std::string code) {
+    if (!is_done)
+      return request->finish(call_outcome::rejected(message::Reason::FAILED,
+                                                    cut_rejection_text(content), std::move(code)));
+    if (content.size() > bytes_max)
+      return request->finish(call_outcome{outcome_kind::unknown, message::Reason::OUT_OF_MEMORY,
+                                          too_large_message(content.size(), bytes_max)});
+    request->finish(call_outcome{.kind = outcome_kind::done, .reply = std::move(content)});
+  };
+}
+
+}  // namespace
 
 actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
                        std::shared_ptr<understudy::actor> object, const singleton_context& start,
@@ -80,15 +106,8 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   const auto body = request->start(handler->has_responder ? track_open(request) : nullptr);
   small_message_builder reply;
   invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
-  if (handler->has_responder)
-    run.complete = [request](bool is_done, std::string content, std::string code) {
-      request->finish(is_done
-                          ? call_outcome{.kind = outcome_kind::done, .reply = std::move(content)}
-                          : call_outcome::rejected(message::Reason::FAILED,
-                                                   cut_rejection_text(content), std::move(code)));
-    };
-  request_limits limits;
-  if (node().memory) limits.bytes_max = node().memory->request_bytes(limits.bytes_max);
+  const request_limits limits{.bytes_max = actor_reply_bytes_max(node())};
+  if (handler->has_responder) run.complete = make_deferred_reply(request, limits.bytes_max);
   request_budget budget{limits, &reply};
   try {
     require_known_fields(handler->request, body);

@@ -16,7 +16,7 @@ class instance_host final : public detail::actor_host {
                 duration heartbeat)
       : actor_host(config, std::move(context), *definition.receiver, std::move(object), start,
                    nullptr),
-        lease_(start.lease),
+        lease_(std::const_pointer_cast<singleton_lease>(start.lease)),
         heartbeat_(heartbeat) {}
 
  private:
@@ -25,8 +25,13 @@ class instance_host final : public detail::actor_host {
     return actor_host::make_behavior();
   }
 
-  /// Without the lease, drops every message except the manager's kill.
-  bool may_run() const override { return lease_->is_valid(now()); }
+  /// Without the lease, drops every message except the manager's kill. An instance that has lost a
+  /// timer in this way must not continue, even if a late renewal extends the lease.
+  bool may_run() const override {
+    if (lease_->is_valid(now())) return true;
+    lease_->revoke();
+    return false;
+  }
   bool drains_requests() const override { return true; }
 
   void schedule_announcement() {
@@ -37,7 +42,7 @@ class instance_host final : public detail::actor_host {
     });
   }
 
-  std::shared_ptr<const singleton_lease> lease_;
+  std::shared_ptr<singleton_lease> lease_;
   duration heartbeat_;
 };
 

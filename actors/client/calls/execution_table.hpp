@@ -23,7 +23,7 @@ namespace understudy {
 
 class execution_table {
  public:
-  /// The number of remembered starts of other proxies at which the table starts anew.
+  /// The number of remembered starts of other proxies at which the table starts over.
   static constexpr std::size_t origins_max = 1024;
 
   enum class attempt_state {

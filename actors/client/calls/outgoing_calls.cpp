@@ -79,7 +79,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
     return;
   // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
   if (waiting.request.flow.caller != 0 && waiting.withdrawal_count != node().withdrawal_count())
-    return fail(waiting, message::Reason::NO_LEADER, rights_withdrawn_text);
+    return fail(waiting, message::Reason::STOPPING, rights_withdrawn_text);
   waiting.sent = {++last_number_, *instance};
   if (instance->node != node().id) return transmit(waiting, now);
   // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
@@ -234,7 +234,7 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   if (!is_silent) node().failures->record_response(to.name);
   // The failures of an impatient client say nothing about the cluster.
   const auto usual = node().timing.request_timeout;
-  if (ended.timeout < usual || outcome.text == rights_withdrawn_text) return;
+  if (ended.timeout < usual) return;
   if (is_silent || outcome.reason == Reason::OVERLOADED)
     node().failures->record_failure(to.name, outcome.text, !is_silent, now);
   if (is_silent) node().failures->record_silence(to.name, now, usual);

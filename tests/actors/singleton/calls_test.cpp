@@ -40,8 +40,11 @@ struct call_desk : actor {
     ++record->executions[take.getRequest()];
     after(std::chrono::milliseconds{take.getAfterMillis()}, [response] { response.reply(); });
   }
-  /// Drops the responder.
-  void on(Hold::Reader, responder<Ticket>) {}
+  /// Drops the responder, unless a reply of some size is asked for.
+  void on(Hold::Reader hold, responder<Ticket> response) {
+    if (const auto bytes = hold.getRejectionBytes(); bytes > 0)
+      after(1ms, [=] { response.reply([&](auto ticket) { ticket.initNode(bytes); }); });
+  }
   void on(Decline::Reader, responder<Ticket> response) {
     { const auto dropped = std::move(response); }
     throw rejected{"busy"};
@@ -239,6 +242,12 @@ TEST_P(ActorCalls, AreRejectedBeyondTheirLimitUntilOthersEnd) {
   EXPECT_THAT(refused.error_message(), HasSubstr("too many calls to desk"));
   cluster.advance(200ms);
   EXPECT_TRUE(take().wait().done());
+}
+
+TEST_P(ActorCalls, EndAtOnceIfTheReplyIsTooLarge) {
+  const auto call = client().call<Hold>(desk, [](auto hold) { hold.setRejectionBytes(41u << 20); });
+  EXPECT_TRUE(ends_as_unknown(call, 10ms));
+  EXPECT_THAT(call.error_message(), HasSubstr("too large"));
 }
 
 struct restless_caller : actor {

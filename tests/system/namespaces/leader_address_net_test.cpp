@@ -141,6 +141,9 @@ TEST_F(LeaderAddressHosts, AddressLeavesANodeWhoseCableToTheClientsIsPulled) {
       run_command({KV_PROGRAM, "status", "--config", hosts.config()}, &status);
       return status.find("degraded: no standby could take over the address of kv") != status.npos;
     })) << status;
+    // A node whose cable returns must not have kept the address.
+    for (const auto& host : hosts.hosts()) hosts.net().set_link_up(host, true);
+    EXPECT_TRUE(hosts.eventually([&] { return !hosts.holder().empty(); }));
   }
 }
 

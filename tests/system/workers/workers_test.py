@@ -25,10 +25,10 @@ def has_job(cluster, node):
 
 
 def main(program):
-    # The priority 0 keeps the dispatcher on node a.
-    others = {node: "priority = 0" for node in "bc"}
-    with Cluster(program, 'profile = "lan"', node_settings=others) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+    preferred = {"a": "priority = 100"}
+    with Cluster(program, 'profile = "lan"', node_settings=preferred) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
         cluster.start("abc")
+        cluster.wait_until("the dispatcher on a", lambda: 'singleton_live{singleton="dispatcher"} 1' in cluster.get("a", "/metrics"))
         cluster.wait_until("all workers", lambda: count(cluster, 1000) == (200, {"count": 168, "nodes": ["a", "b", "c"]}))
 
         pending = pool.submit(count, cluster, 5_000_000)

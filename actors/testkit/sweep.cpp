@@ -37,7 +37,7 @@ std::string seed_failure::report(const std::string& replay_command) const {
   if (!is_reproducible)
     text +=
         "the replay may pass, because two runs with this seed have differed: the program or the "
-        "test uses something that the seed does not determine, such as std::random_device, the "
+        "test uses something that the seed does not determine, such as random numbers, the "
         "machine's clock, a thread, the order of pointers, or a variable that outlives a run\n";
   return text + "replay: " + replay_command + "\n";
 }

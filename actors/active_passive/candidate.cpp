@@ -35,6 +35,7 @@ class candidate_actor final : public role_base {
            defer_to_next_role(local_message{f});
          })}};
     auto behavior = serve_role(std::move(table));
+    has_started_ = true;
     check_eligibility();
     advance();
     return behavior;
@@ -117,8 +118,10 @@ class candidate_actor final : public role_base {
     progress_at_ = now();
     view().fence_error.clear();
     std::erase(unaccounted_, victim);
+    auto& peer = view().peers[victim];
+    peer.is_hook_pending = false;
     // A victim that was heard meanwhile may be running again.
-    if (auto& peer = view().peers[victim]; peer.last_contact < began_at) peer.stopped_at = began_at;
+    if (peer.last_contact < began_at) peer.stopped_at = began_at;
     advance();
   }
 
@@ -157,7 +160,7 @@ class candidate_actor final : public role_base {
       return abandon_candidacy("no majority granted the lease");
     has_renewed_early_ = false;
     if (tally_) request_lease(*tally_);
-    if (now() > started_at_) advance();
+    if (has_started_) advance();
   }
 
   void on_conditions_changed() override { check_eligibility(); }
@@ -189,6 +192,7 @@ class candidate_actor final : public role_base {
   bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
+  bool has_started_ = false;  ///< False during the first tick, which runs inside serve_role().
   bool fencing_ = false;
 };
 

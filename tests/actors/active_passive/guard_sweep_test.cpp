@@ -166,6 +166,7 @@ class guard_trial {
       if (random().bernoulli(0.5)) kinds.push_back(each);
     for (const auto& node : nodes()) {
       group_[node].hook_time_max = any_of<duration>({5ms, 100ms, 900ms});
+      if (random().bernoulli(0.5)) sim().node(node).clock().set_step_per_reading(100ns);
       if (random().bernoulli(0.15)) change_disk(node);
       boot_later(node);
     }

@@ -186,7 +186,8 @@ caf::actor role_supervisor::spawn_role(role_ended previous) {
   ineligible_cause_ = previous.next == role::ineligible ? (*previous.view)->ineligibility().kind
                                                         : obstacle_kind::none;
   report_.set_role(previous.next);
-  epoch_ = std::max((*previous.view)->highest_epoch, previous.handoff.epoch);
+  epoch_ = previous.handoff.epoch;
+  if (previous.next != role::active) epoch_ = std::max(epoch_, (*previous.view)->highest_epoch);
   role_args args{shared_node(), group_, handle(), previous.view, reason, previous.handoff};
   caf::actor next;
   switch (previous.next) {

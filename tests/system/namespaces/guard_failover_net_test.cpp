@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <sstream>
@@ -126,8 +127,12 @@ TEST_F(GuardFailover, StandbyWithAFullDiskTakesOver) {
   const auto data = hosts_->directory() + "/b";
   const small_disk disk{data, "64k"};
   ASSERT_TRUE(disk.mounted());
-  std::ofstream{data + "/filler"} << std::string(1 << 20, 'x');
   start_both();
+  ASSERT_TRUE(status_shows("a", "healthy: ")) << output_;
+  EXPECT_EQ(hosts_->stop("b"), 0);
+  std::filesystem::remove_all(data + "/vip");  // Overwriting the lease file needs no space.
+  std::ofstream{data + "/filler"} << std::string(1 << 20, 'x');
+  hosts_->start("b");
   EXPECT_TRUE(status_shows("a", "warning: b cannot write the lease file")) << output_;
   hosts_->kill("a");
   EXPECT_TRUE(hosts_->answered_by("b", 500));

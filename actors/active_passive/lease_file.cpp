@@ -58,6 +58,16 @@ bool is_blank(const slot& s) {
   return std::all_of(s.begin(), s.end(), [](std::byte b) { return b == std::byte{}; });
 }
 
+/// Makes the first record durable before the second is written. The first record may have been
+/// loaded from the page cache after its sync had failed. If the second were then torn by a power
+/// loss, the file would have no readable record, and so would count as corrupted.
+status rewrite_first_record(file& handle) {
+  slot bytes{};
+  if (auto read = handle.read_at(slot_bytes, bytes); !read) return read.error();
+  if (auto written = handle.write_at(slot_bytes, bytes); !written) return written;
+  return handle.sync();
+}
+
 }  // namespace
 
 result<lease_record> load_lease_record(disk& from, const std::string& directory) {
@@ -88,6 +98,8 @@ status save_lease_record(disk& to, const std::string& directory, const lease_rec
   if (auto created = to.make_directory(directory); !created) return created;
   auto file = to.open(lease_file_path(directory), open_mode::create);
   if (!file) return file.error();
+  if (record.sequence == 2)
+    if (auto rewritten = rewrite_first_record(**file); !rewritten) return rewritten;
   const auto f = to_frame(record, **file);
   const auto header = wire_header(f);
   slot bytes{};

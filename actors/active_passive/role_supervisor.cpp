@@ -155,6 +155,12 @@ void role_supervisor::load_lease_file() {
 
 void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   if (conditions_.stopping) return quit();
+  // Without a lease, the file holds no promise, and the addresses need an active node.
+  if (!record && group_->safety == safety::heartbeat && group_->reports_obstacles) {
+    log_event(
+        "starts without its epoch and maintenance mode, because its lease file is unreadable");
+    return on_lease_file_loaded(lease_record{});
+  }
   if (!record) {
     node().ports.log->write(severity::event, group_->name + ": " + record.error().text);
     return fail(record.error().text);

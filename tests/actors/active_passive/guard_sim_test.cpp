@@ -153,6 +153,17 @@ TEST(GuardDisk, FullDiskIsOnlyAWarningWithoutALease) {
   EXPECT_TRUE(group.serves("b", 1s));
 }
 
+TEST(GuardDisk, UnreadableLeaseFileDoesNotMatterWithoutALease) {
+  sim_guard group{{.seed = test_seed()}};
+  ASSERT_TRUE(group.serves("a"));
+  group.power_off("b");
+  group.sim().node("b").disk().fail_reads();
+  group.boot("b");
+  group.sim().run_for(1s);
+  group.power_off("a");
+  EXPECT_TRUE(group.serves("b", 1s));
+}
+
 TEST(GuardDisk, StandbyIsNotReadyWhileTheWitnessCannotWrite) {
   sim_guard group{with_witness()};
   ASSERT_TRUE(group.serves("a"));

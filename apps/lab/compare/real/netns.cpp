@@ -22,7 +22,7 @@ bool run_silently(const std::string& command) {
   std::istringstream text{command};
   std::vector<std::string> words;
   for (std::string word; text >> word;) words.push_back(word);
-  const auto started = start_without_output(words);
+  const auto started = start_without_output(words, {});
   int status = 0;
   return started.error.empty() && ::waitpid(started.pid, &status, 0) == started.pid &&
          result_of(status).succeeded;

@@ -21,7 +21,7 @@ void channel_plan::set_head(const channel_ends& channel,
 void channel_plan::set_inbox(const channel_ends& channel,
                              message::ChannelPosition::Reader position) {
   if (mutant(bug::handled_message_readdressed)) return;
-  channels_[channel].inbox = {position.getCreatedMillis(), position.getNumber()};
+  channels_[channel].inbox = entities::inbox{position};
 }
 
 void channel_plan::assign_numbers() {
@@ -29,10 +29,11 @@ void channel_plan::assign_numbers() {
     if (!mutant(bug::readdressed_messages_unsorted))
       std::ranges::sort(old.messages, {}, &planned_message::old_number);
     for (auto& each : old.messages) {
-      if (each.old_number <= old.head || std::pair{each.created_ms, each.old_number} <= old.inbox)
+      if (each.old_number <= old.head ||
+          old.inbox.is_duplicate(each.process, each.created_ms, each.old_number))
         continue;
       auto& last = tails_[{ends.from_service, each.from, ends.to_service, each.to, ends.writer}];
-      each.number = ++last.number;
+      each.number = static_cast<std::uint32_t>(++last.number);
       each.offset = last.bytes;
       last.bytes += each.bytes;
       last.created_ms = each.created_ms;

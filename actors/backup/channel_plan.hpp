@@ -10,6 +10,7 @@
 /// A backup has its records in no useful order. The plan therefore first learns all messages and
 /// positions, and takes 40 bytes of memory for each message.
 
+#include "runtime/entity/inbox.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
 #include <cstdint>
@@ -37,10 +38,11 @@ struct channel_ends {
 struct planned_message {
   std::uint64_t old_number = 0;
   std::int64_t created_ms = 0;
+  std::uint32_t process = 0;
   std::uint32_t bytes = 0;
   std::uint16_t from = 0;    ///< The new sending partition.
   std::uint16_t to = 0;      ///< The new receiving partition.
-  std::uint64_t number = 0;  ///< The number in the new channel, or 0 if the message is dropped.
+  std::uint32_t number = 0;  ///< The number in the new channel, or 0 if the message is dropped.
   std::uint64_t offset = 0;  ///< See message::StoredMessage.offset.
 };
 
@@ -69,8 +71,7 @@ class channel_plan {
  private:
   struct old_channel {
     std::uint64_t head = 0;
-    /// The time and the number of the last handled message. See entities::is_after().
-    std::pair<std::int64_t, std::uint64_t> inbox = {};
+    entities::inbox inbox;
     std::vector<planned_message> messages = {};
   };
 

@@ -178,7 +178,8 @@ class outbox_step {
     auto through = reply_.initThrough();
     for (const auto bytes : messages) {
       const stored_message sent{bytes};
-      if (!handled.is_duplicate(*sent) || mutant(bug::message_handled_twice)) {
+      if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber()) ||
+          mutant(bug::message_handled_twice)) {
         if (must_yield()) break;
         if (const auto reason = dispatcher_.receive(work_of(source, *sent), *sent);
             !reason.empty()) {

@@ -15,11 +15,12 @@ inbox::inbox(message::ChannelPosition::Reader stored)
   if (senders_.empty()) senders_.push_back({0, last_});
 }
 
-bool inbox::is_duplicate(message::StoredMessage::Reader sent) const {
-  if (mutant(bug::restored_sender_ignored)) return sent.getNumber() <= last_number();
-  const position own{sent.getCreatedMillis(), sent.getNumber()};
+bool inbox::is_duplicate(std::uint32_t process, std::int64_t created_ms,
+                         std::uint64_t number) const {
+  if (mutant(bug::restored_sender_ignored)) return number <= last_number();
+  const position own{created_ms, number};
   if (mutant(bug::sending_process_ignored)) return own <= last_;
-  const auto found = std::ranges::find(senders_, sent.getProcess(), &sender::process);
+  const auto found = std::ranges::find(senders_, process, &sender::process);
   return own <= (found != senders_.end() ? found->last : senders_.front().last);
 }
 

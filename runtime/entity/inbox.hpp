@@ -26,10 +26,10 @@ class inbox {
   static constexpr std::size_t processes_max = 4;
 
   /// Continues from `stored`, the channel's record in the section `inbox`.
-  explicit inbox(message::ChannelPosition::Reader stored);
+  explicit inbox(message::ChannelPosition::Reader stored = {});
 
-  /// Returns true if `sent` has been handled.
-  bool is_duplicate(message::StoredMessage::Reader sent) const;
+  /// Returns true if the message with these fields of message::StoredMessage has been handled.
+  bool is_duplicate(std::uint32_t process, std::int64_t created_ms, std::uint64_t number) const;
   /// Records that `sent` has been handled.
   void advance(message::StoredMessage::Reader sent);
   /// Returns the number of the last handled message, or 0.

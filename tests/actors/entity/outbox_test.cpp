@@ -1,4 +1,5 @@
 // Tests the receiver's rules for duplicates and restored senders on a plain map of records.
+#include "actors/backup/channel_plan.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/inbox.hpp"
 #include "runtime/entity/stored_record.hpp"
@@ -81,6 +82,20 @@ TEST_F(Inbox, IgnoresTheDuplicatesOfMoreProcessesThanItLists) {
     EXPECT_EQ(deliver(notes), "");
     EXPECT_EQ(handled(), i);
   }
+}
+
+TEST_F(Inbox, DecidesWhichMessagesMoveToMorePartitions) {
+  deliver({{1, 100, 7}, {2, 200, 7}});
+  const us::entities::stored_position inbox{records_.get(
+      us::entities::hidden_key{0, us::entities::section::inbox, "other/0/0"}.stored())};
+  const us::backup::channel_ends channel{.from_service = "other", .to_service = "courier"};
+  us::backup::channel_plan plan;
+  plan.set_inbox(channel, *inbox);
+  plan.add_message(channel, {.old_number = 1, .created_ms = 100, .process = 7});
+  plan.add_message(channel, {.old_number = 2, .created_ms = 100, .process = 9});
+  plan.assign_numbers();
+  EXPECT_EQ(plan.find(channel, 1)->number, 0u);
+  EXPECT_EQ(plan.find(channel, 2)->number, 1u);
 }
 
 TEST_F(Inbox, ReportsAGapAfterItsOwnRestore) {

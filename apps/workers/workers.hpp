@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "apps/workers/workers.capnp.h"
 
@@ -49,6 +50,7 @@ class dispatcher : public us::actor {
   static constexpr std::uint32_t below_max = 100'000'000;
   static constexpr std::uint32_t jobs_per_request = 16;
   static constexpr std::size_t waiting_max = 1024;
+  static constexpr unsigned failures_max = 3;
   static constexpr std::chrono::seconds job_timeout{60};
   static constexpr std::chrono::milliseconds rest_after_failure{200};
 
@@ -60,6 +62,13 @@ class dispatcher : public us::actor {
           for (const auto& [attempt, job] : lost.mapped().running) waiting_.push_front(job);
       dispatch();
     });
+  }
+
+  // The next instance can start only when no request is open.
+  void stop() override {
+    for (const auto& [name, state] : std::exchange(workers_, {}))
+      for (const auto& [attempt, job] : state.running) waiting_.push_back(job);
+    while (!waiting_.empty()) give_up(waiting_.front().sum, "the dispatcher moves; ask again");
   }
 
   void on(CountPrimes::Reader request, us::responder<Total> response) {
@@ -82,6 +91,7 @@ class dispatcher : public us::actor {
   struct range_job {
     std::uint32_t from, below;
     std::shared_ptr<tally> sum;
+    unsigned failures = 0;
   };
   struct worker_state {
     std::map<std::uint64_t, range_job> running;  ///< By the number of the attempt.
@@ -115,10 +125,18 @@ class dispatcher : public us::actor {
     } else {
       log("a job on " + name + " has failed: " + result.error_message());
       waiting_.push_front(job);
+      // A job that crashes its worker would otherwise crash all workers, for ever.
+      if (!result.rejected() && ++waiting_.front().failures == failures_max)
+        give_up(job.sum, "a job keeps failing");
       workers_[name].rests_until = now() + rest_after_failure;
       after(rest_after_failure, [this] { dispatch(); });
     }
     dispatch();
+  }
+
+  void give_up(std::shared_ptr<tally> sum, const std::string& reason) {
+    sum->response.reject(reason);
+    std::erase_if(waiting_, [&](const range_job& each) { return each.sum == sum; });
   }
 
   static void add(tally& sum, const std::string& name, std::uint32_t count) {

@@ -40,14 +40,25 @@ TEST(Dispatcher, GivesTheJobsOfAnUnreachableNodeToAnother) {
   EXPECT_EQ(total.reply().getCount(), dispatcher::jobs_per_request);
 }
 
-TEST(Dispatcher, RepeatsAJobThatHasTimedOut) {
+TEST(Dispatcher, RepeatsAJobThatHasTimedOutButNotForEver) {
   us::alone<dispatcher> it{"a"};
   auto a = it.probe(us::ref<worker>{"a"});
-  it.call<CountPrimes>(below(1000));
+  const auto total = it.call<CountPrimes>(below(1000), {.timeout = 5min});
   it.advance(dispatcher::job_timeout);
   EXPECT_EQ(a.size(), 2u) << "the worker rests";
   it.advance(dispatcher::rest_after_failure);
   EXPECT_EQ(a.size(), 4u);
+  EXPECT_EQ(total.wait().error_message(), "a job keeps failing");
+  it.advance(10min);
+  EXPECT_EQ(a.size(), 2 * dispatcher::failures_max);
+}
+
+TEST(Dispatcher, RejectsItsOpenRequestsWhenItMoves) {
+  us::alone<dispatcher> it{{.is_singleton = true}};
+  const auto running = it.call<CountPrimes>(below(1000));
+  const auto waiting = it.call<CountPrimes>(below(1000));
+  it.stop();
+  EXPECT_TRUE(running.rejected() && waiting.rejected());
 }
 
 TEST(Dispatcher, RejectsTooMuchWork) {

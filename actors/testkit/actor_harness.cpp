@@ -1,5 +1,6 @@
 #include "actors/testkit/actor_harness.hpp"
 
+#include "actors/client/actor_host.hpp"
 #include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/job_runner.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
@@ -33,6 +34,15 @@ class log_line_recorder final : public log_sink {
   std::shared_ptr<std::vector<std::string>> lines_;
 };
 
+/// A singleton's instance that never loses its lease.
+class lone_singleton_host final : public actor_host {
+ public:
+  using actor_host::actor_host;
+
+ private:
+  bool drains_requests() const override { return true; }
+};
+
 }  // namespace
 
 actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> object,
@@ -52,19 +62,25 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   });
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
-      return tested_ = spawn_tested_actor(system, *context, std::move(object), options.start);
+      return tested_ = spawn_tested_actor(system, *context, std::move(object), options);
     });
   });
 }
 
 caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const node_context& node,
                                              std::shared_ptr<actor> object,
-                                             const singleton_context& start) {
+                                             const alone_options& options) {
   const auto context = std::make_shared<node_context>(node);
   context->ports.log = std::make_shared<log_line_recorder>(node.ports.log, log_lines_);
-  auto spawned = spawn_plain_actor(system, context, receiver_, std::move(object), this, start);
+  call_transport* transport = this;
+  auto spawned = options.is_singleton
+                     ? system.spawn<lone_singleton_host>(context, receiver_, std::move(object),
+                                                         options.start, transport)
+                     : spawn_plain_actor(system, context, receiver_, std::move(object), transport,
+                                         options.start);
   spawned->attach_functor([this, &system](const caf::error& reason) {
-    if (reason != caf::exit_reason::user_shutdown) failure_ = exit_reason_text(system, reason);
+    if (reason != caf::exit_reason::user_shutdown && reason != caf::exit_reason::kill)
+      failure_ = exit_reason_text(system, reason);
     // A call and the coroutine that awaits it own each other.
     for (const auto& each : std::exchange(started_calls_, {}))
       if (const auto started = each.lock()) started->drop_callback();
@@ -112,6 +128,10 @@ void actor_harness::change_node(const std::string& name, node_change change) {
 }
 
 void actor_harness::stop() {
+  simulation_->after(singleton_config{}.drain_timeout, [this] {
+    if (auto& host = simulation_->node(node_); host.running())
+      host.call([&] { kill_now(tested_); });
+  });
   run_simulation([&] {
     simulation_->node(node_).call(
         [&] { caf::anon_send_exit(tested_, caf::exit_reason::user_shutdown); });

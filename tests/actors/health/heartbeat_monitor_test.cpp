@@ -2,6 +2,7 @@
 // heartbeats: suspicion, local pauses, restarts, clock offsets and notifications to watchers.
 #include "actors/health/heartbeat_monitor.hpp"
 #include "runtime/cluster/node_discovered.hpp"
+#include "runtime/node/node_watcher.hpp"
 #include "tests/actors/health/monitored_node.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -24,7 +25,8 @@ class watcher_actor final : public caf::event_based_actor {
   watcher_actor(caf::actor_config& config, std::vector<node_status_changed>& to)
       : event_based_actor(config), to_(to) {}
   caf::behavior make_behavior() override {
-    return {local_handlers{[this](const node_status_changed& change) { to_.push_back(change); }}};
+    return {local_handlers{[this](const node_status_changed& change) { to_.push_back(change); }},
+            [](const task& work) { work(); }};
   }
 
  private:
@@ -110,6 +112,31 @@ TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
   EXPECT_EQ(a.node->clocks->readings(*a.time).size(), 1u);
   EXPECT_THAT(a.node->metrics->text(), testing::Not(HasSubstr("node=\"b\"")));
   kill_actor(watcher);
+}
+
+TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsANewMember) {
+  const auto host = watch();
+  std::vector<std::string> of_b;
+  const node_watcher watcher{*a.node, host, [&](const std::string& name, node_change change) {
+                               if (name == "b") of_b.push_back(to_string(change));
+                             }};
+  const auto publish = [&](bool is_provisional, std::uint64_t joined_at) {
+    auto next = *a.node->view();
+    ++next.version;
+    next.is_provisional = is_provisional;
+    next.nodes[1].joined_at = joined_at;
+    a.node->views->publish(next);
+    a.advance(milliseconds{20});
+  };
+  heartbeats_for(milliseconds{100});
+  publish(true, 0);
+  publish(false, 5);  // The configuration file has not known when node b joined.
+  only_c_heartbeats_for(seconds{1});
+  EXPECT_THAT(std::exchange(of_b, {}), testing::ElementsAre("joined", "reachable", "unreachable"));
+  publish(false, 9);
+  heartbeat("b", 2);
+  EXPECT_THAT(of_b, testing::ElementsAre("removed", "joined", "unreachable", "reachable"));
+  kill_actor(host);
 }
 
 TEST_F(HeartbeatMonitor, SendsHeartbeatsToAllPeersEveryInterval) {

@@ -37,6 +37,20 @@ TEST(AloneCalls, AreRejectedForAnInvalidTimeout) {
   EXPECT_TRUE(lone.it.probe(us::ref<puppet>{"b"}).empty());
 }
 
+TEST(AloneActor, DrainsItsRequestsOnlyAsASingleton) {
+  const auto outcome_after_stop = [](const us::alone_options& options) {
+    lone_puppet lone{options};
+    const auto open = lone.it.call<Locate>([](auto) {}, {.timeout = 1min});
+    lone.it.stop();
+    lone.it.advance(10s);
+    return open.outcome();
+  };
+  EXPECT_EQ(outcome_after_stop({.job_duration = 4s}), us::outcome_kind::unknown);
+  EXPECT_EQ(outcome_after_stop({.job_duration = 4s, .is_singleton = true}), us::outcome_kind::done);
+  EXPECT_EQ(outcome_after_stop({.job_duration = 6s, .is_singleton = true}),
+            us::outcome_kind::unknown);
+}
+
 struct fragile : us::actor {
   explicit fragile(std::string failing) : place(std::move(failing)) {}
   void start() override {

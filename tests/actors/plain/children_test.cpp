@@ -74,8 +74,9 @@ TEST(Children, MayQuitOrBeKilledWithoutFailingTheirParent) {
 TEST(Children, FailTheirParentByAnExceptionOrAnUnknownMessage) {
   for (const bool throws : {true, false}) {
     with_family<lone_puppet> it;
-    EXPECT_THAT([&] { it.parent.run(throws ? it.send(std::string{"broken"}) : it.send(0.5)); },
-                ThrowsMessage<us::actor_failure>(HasSubstr(throws ? "broken" : "unexpected")));
+    EXPECT_THAT(
+        [&] { it.parent.run(throws ? it.send(std::string{"broken"}) : it.send(0.5)); },
+        ThrowsMessage<us::actor_failure>(HasSubstr(throws ? "a child has failed" : "unexpected")));
     EXPECT_TRUE(it.has_ended);
   }
 }

@@ -63,6 +63,7 @@ TEST_F(NodeChanges, ShowARestartThatTheFailureDetectorMisses) {
 
 TEST_F(NodeChanges, ShowANodeThatWasNeverHeardAsUnreachable) {
   cluster.node("b").crash();
+  cluster.advance(1s);
   cluster.node("a").restart();
   cluster.advance(500ms);
   EXPECT_THAT(changes_of([&] { puppets.run(log.start()); }),
@@ -79,20 +80,6 @@ TEST_F(NodeChanges, FollowAJoinADrainAndARemoval) {
   EXPECT_THAT(changes_of([&] { change_membership(us::node_membership::draining); }), ElementsAre());
   EXPECT_THAT(changes_of([&] { change_membership(us::node_membership::leaving); }),
               ElementsAre("d unreachable", "d removed"));
-}
-
-TEST_F(NodeChanges, ShowAReplacementUnderTheSameNameAsANewMember) {
-  cluster.node("b").crash();
-  cluster.advance(1s);
-  const auto replace = [&] {
-    auto next = *cluster.node("a").context()->view();
-    next.nodes.at(1).joined_at = ++next.version;
-    cluster.node("a").context()->views->publish(next);
-    cluster.advance(100ms);
-    cluster.node("b").start();
-  };
-  EXPECT_THAT(changes_of(replace),
-              ElementsAre("b removed", "b joined", "b unreachable", "b reachable"));
 }
 
 TEST_F(NodeChanges, EndWithTheirActor) {

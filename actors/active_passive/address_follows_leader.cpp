@@ -10,6 +10,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace understudy {
@@ -37,6 +39,7 @@ class leader_watcher final : public node_actor {
       : node_actor(config, std::move(node)),
         service_(std::move(service)),
         group_(group.name),
+        uses_lease_(group.safety == active_passive::safety::lease),
         interval_(group.timing.heartbeat),
         judge_(first_hold_timeouts * this->node().timing.election_timeout_min),
         leader_(this->node().leaders->find(replica_key(service_))) {}
@@ -68,6 +71,8 @@ class leader_watcher final : public node_actor {
 
  private:
   static constexpr int first_hold_timeouts = 10;
+  static constexpr auto repair_advice =
+      "repair the node or its interface; after a failure to add the address, also restart the node";
 
   /// Follows the hold-down times and the reports of the other nodes.
   void tick() {
@@ -79,8 +84,9 @@ class leader_watcher final : public node_actor {
     judge_.set_obstacle(find_obstacle(), now());
     node().address_reports->set(node().id, service_, judge_.report(now()));
     const auto holders = possible_holders();
-    if (std::exchange(selection_, select(holders)) != selection_) notify_supervisor();
-    report(holders);
+    const auto chosen = choose_holder(holders);
+    if (std::exchange(selection_, select(chosen)) != selection_) notify_supervisor();
+    report(holders, chosen);
   }
 
   std::string find_obstacle() const {
@@ -113,13 +119,17 @@ class leader_watcher final : public node_actor {
 
   /// A Raft leader that is unfit transfers its leadership. With several writers, any replica can
   /// serve the clients, so a fitter replica takes only the addresses from the first one.
-  selection select(const std::vector<node_id>& holders) const {
-    if (leader_.leader.is_none()) return {false, "no leader of " + service_ + " is known"};
+  node_id choose_holder(const std::vector<node_id>& holders) const {
     auto chosen = leader_.leader;
-    if (!has_single_leader())
-      for (const auto each : holders)
-        if (node().links->is_running(each) && report_of(each).fitness < report_of(chosen).fitness)
-          chosen = each;
+    if (chosen.is_none() || has_single_leader()) return chosen;
+    for (const auto each : holders)
+      if (node().links->is_running(each) && report_of(each).fitness < report_of(chosen).fitness)
+        chosen = each;
+    return chosen;
+  }
+
+  selection select(node_id chosen) const {
+    if (chosen.is_none()) return {false, "no leader of " + service_ + " is known"};
     const auto subject = chosen == node().id ? "this node" : node().name_of(chosen);
     return {chosen == node().id,
             chosen == leader_.leader
@@ -138,26 +148,48 @@ class leader_watcher final : public node_actor {
                : fmt::format("{} failed to add {} last time: {}", name, address, reason);
   }
 
-  /// Each node reports its own problem, and the holder reports that it has no standby.
-  void report(std::vector<node_id> holders) const {
-    constexpr auto advice =
-        "repair the interface; a node that failed to add the address counts again after a restart";
-    const bool may_hold = std::erase(holders, node().id) > 0;
-    const bool is_fit = report_of(node().id).fitness < address_fitness::doubtful;
-    publish_standby(may_hold && is_fit && role_.new_role != role::active,
-                    holders.size() + may_hold);
-    std::vector<notice> notices;
-    if (may_hold && !is_fit)
-      notices.push_back({problem_of(node().id, "the address of " + service_), advice,
-                         /*is_warning=*/true});
+  /// Reports that the other replicas could elect no leader, or grant no lease, if `holder` failed.
+  /// That is only a warning for a service with two replicas, which can never do better.
+  std::optional<notice> find_missing_majority(node_id holder) const {
+    const auto cluster = node().view();
+    const auto* row = cluster->find_assignment(service_, 0);
+    if (row == nullptr || !(uses_lease_ || has_single_leader())) return std::nullopt;
+    const auto count = row->replicas.size();
+    const std::size_t left = std::ranges::count_if(row->replicas, [&](node_id each) {
+      return each != holder && node().links->is_running(each);
+    });
+    if (2 * left > count) return std::nullopt;
+    return notice{fmt::format("{} of {} replicas would be no majority", left, count),
+                  count < 3 ? "run three replicas, one of which may be a witness"
+                            : "start the unreachable nodes, or repair the network",
+                  /*is_warning=*/count < 3};
+  }
+
+  /// Returns why none of the `standbys` could take over from this node, or nullopt if one could.
+  std::optional<notice> find_missing_standby(const std::vector<node_id>& standbys) const {
     std::vector<std::string> problems;
-    for (const auto each : holders)
+    for (const auto each : standbys)
       if (auto problem = problem_of(each, "it"); !problem.empty())
         problems.push_back(std::move(problem));
-    if (role_.new_role == role::active && !holders.empty() && problems.size() == holders.size())
-      notices.push_back({fmt::format("no standby could take over the address of {}, because {}",
-                                     service_, fmt::join(problems, "; ")),
-                         advice});
+    if (problems.size() < standbys.size()) return find_missing_majority(node().id);
+    return notice{fmt::format("{}", fmt::join(problems, "; ")), repair_advice};
+  }
+
+  /// Each node reports its own problem, and the holder reports that it has no standby.
+  void report(std::vector<node_id> holders, node_id chosen) const {
+    const bool may_hold = std::erase(holders, node().id) > 0;
+    const bool is_fit = report_of(node().id).fitness < address_fitness::doubtful;
+    const bool is_active = role_.new_role == role::active;
+    publish_standby(may_hold && is_fit && !is_active && !find_missing_majority(chosen),
+                    holders.size() + may_hold);
+    const auto address = "the address of " + service_;
+    std::vector<notice> notices;
+    if (may_hold && !is_fit)
+      notices.push_back({problem_of(node().id, address), repair_advice, /*is_warning=*/true});
+    if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt) {
+      found->reason = "no standby could take over " + address + ", because " + found->reason;
+      notices.push_back(std::move(*found));
+    }
     node().notices->replace(group_, std::move(notices));
   }
 
@@ -178,6 +210,7 @@ class leader_watcher final : public node_actor {
 
   std::string service_;
   std::string group_;
+  bool uses_lease_;
   duration interval_;
   active_passive::fitness_judge judge_;
   partition_leader leader_;

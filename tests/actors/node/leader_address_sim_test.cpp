@@ -226,6 +226,32 @@ TEST(UnfitLeader, OutranksAPriorityAndAnOperator) {
   EXPECT_TRUE(cluster.held_by("a", 20s));
 }
 
+TEST(ServiceStandby, NeedsAMajorityWithoutTheHolder) {
+  vip_cluster three{{.seed = test_seed()}};
+  const auto holder = steady_holder(three, 10s);
+  const auto standby_is_ready = [&] {
+    return three.nodes()
+               .node(other_than(holder))
+               .context()
+               ->metrics->text()
+               .find("understudy_vip_standby_ready{group=\"counter-address\"} 1") !=
+           std::string::npos;
+  };
+  EXPECT_TRUE(standby_is_ready());
+  three.nodes().node(holder == "c" ? "b" : "c").crash();
+  three.nodes().advance(2s);
+  EXPECT_EQ(notices_of(three, holder),
+            "degraded: no standby could take over the address of counter, because 1 of 3 replicas "
+            "would be no majority\n");
+  EXPECT_FALSE(standby_is_ready());
+}
+
+TEST(ServiceStandby, IsOnlyWarnedOfIfTwoReplicasCanNeverFailOver) {
+  vip_cluster two{{.nodes = 2, .seed = test_seed()}};
+  EXPECT_THAT(notices_of(two, steady_holder(two, 10s)),
+              testing::StartsWith("warning: no standby could take over"));
+}
+
 TEST(UnfitLeader, CountsAgainOnceAnOperatorHasLetItSucceed) {
   vip_cluster cluster{{.seed = test_seed()}};
   const auto first = steady_holder(cluster, 10s);

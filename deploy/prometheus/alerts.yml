@@ -255,7 +255,9 @@ groups:
           description: "Start the peer or repair the network. The command `status` says how to proceed if the peer is certainly off."
 
       - alert: UnderstudyHookFailing
-        expr: understudy_vip_hook_failing == 1
+        expr: |
+          # A node that gives way stops retrying, so only the counter remembers its failures.
+          understudy_vip_hook_failing == 1 or increase(understudy_vip_hook_failures_total[10m]) >= 3
         for: 1m
         labels: {severity: critical}
         annotations:

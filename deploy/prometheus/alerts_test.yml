@@ -491,6 +491,23 @@ tests:
               summary: "b:8101 cannot write the lease file of web."
               description: "Free or repair the disk of the node's data directory."
 
+  # The hook of node a fails three times between two scrapes, and node a gives way. The fence of node b fails once.
+  - interval: 1m
+    input_series:
+      - series: 'understudy_vip_hook_failures_total{job="understudy",instance="a:8101",group="web",hook="active"}'
+        values: 0x14 3x20
+      - series: 'understudy_vip_hook_failures_total{job="understudy",instance="b:8101",group="web",hook="fence"}'
+        values: 0x14 1x20
+    alert_rule_test:
+      - {eval_time: 14m, alertname: UnderstudyHookFailing}
+      - eval_time: 17m
+        alertname: UnderstudyHookFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: "a:8101", group: web, hook: active}
+            exp_annotations:
+              summary: "The hook active keeps failing on a:8101."
+              description: "The command `status` shows the error, and the node's log has the hook's output."
+
   # Node b takes the only backend for dead some minutes before node a does.
   - interval: 1m
     input_series:

@@ -314,6 +314,7 @@ TEST_F(Balance, TellsACommandWhichBackendItChecks) {
 TEST_F(Balance, ReportsDeadBackendsAndStaysReady) {
   for (const std::string policy : {"open", "servfail"}) {
     std::filesystem::remove_all(directory.path() + "/a");
+    backends.clear();
     for (auto name : {"web1", "web2"}) serve(name);
     write_config(1, 2, "all_down = \"" + policy + "\"", fast_tcp);
     auto node = start("a");

@@ -191,7 +191,7 @@ class Guard(Row):
         super().__init__(program, '[vip]\naddresses = []\nsafety = "lease"\n', node_settings={"c": "priority = 200"})
 
     def write(self, node, n):
-        return n > 1 or self.request("c", "POST", "/api/v1/maintenance/on")[0] == 200
+        return n > 1 or self.get("c", "/readyz") and self.request("c", "POST", "/api/v1/maintenance/on")[0] == 202
 
     def wait_until_ready(self):
         for node in "ab":

@@ -98,6 +98,11 @@ void actor_host::announce(bool is_live) {
 }
 
 void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
+  // A backlog would otherwise keep the actor busy with calls for which nobody waits any more.
+  if (now() >= request->deadline())
+    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
+                                        "request timed out while it waited for its turn at " +
+                                            receiver_.name + " on " + node().name});
   const auto* handler = receiver_.find(request->type());
   if (handler == nullptr)
     return request->finish(
@@ -108,22 +113,27 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   invocation run{.key = {}, .body = body, .reply = reply, .actor = object_.get()};
   const request_limits limits{.bytes_max = actor_reply_bytes_max(node())};
   if (handler->has_responder) run.complete = make_deferred_reply(request, limits.bytes_max);
-  request_budget budget{limits, &reply};
+  std::optional<request_budget> budget{std::in_place, limits, &reply};
+  attempt_outcome outcome;
   try {
     require_known_fields(handler->request, body);
-    budget.run([&] { handler->run(run); });
-    if (!handler->has_responder)
-      request->finish(call_outcome{.kind = outcome_kind::done, .reply = to_bytes(reply)});
+    budget->run([&] { handler->run(run); });
+    if (handler->has_responder) return;
+    outcome.emplace().reply = to_bytes(reply);
+    outcome->kind = outcome_kind::done;
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler->name() + " to " + receiver_.name,
                                               handler->request, body);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // Unlike an entity, the object keeps what a stopped handler has changed.
-    request->finish(is_bug || budget.has_stopped()
+    request->finish(is_bug || budget->has_stopped()
                         ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
                         : call_outcome::rejected(cause.reason, cause.text, cause.code));
     if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    return;
   }
+  budget.reset();
+  request->finish_on_loop(std::move(outcome));
 }
 
 /// Adds `request` to the open requests. Returns the function that removes it, on any thread.

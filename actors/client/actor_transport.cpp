@@ -3,6 +3,7 @@
 #include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/late_reply.hpp"
+#include "runtime/entity/actor_options.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/invocation.hpp"
 #include "runtime/node/application_observer.hpp"
@@ -100,6 +101,24 @@ void post_when_running(node_actor& host, actor_key receiver, Message msg) {
              [&host, receiver, msg] { post_when_running(host, receiver, msg); });
 }
 
+/// Like deliver_in(), for a function that is certain to be called once.
+outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
+  return [to = host.address(), handler = std::move(handler)](call_outcome&& result) mutable {
+    post(caf::actor_cast<caf::actor>(to),
+         task{[handler = std::move(handler), owned = std::make_shared<call_outcome>(std::move(
+                                                 result))] { handler(std::move(*owned)); }});
+  };
+}
+
+/// Passes `request` to the node's actor proxy, which may still be starting.
+void call_plain_actor(node_actor& host, const std::string& actor, execute_request&& request) {
+  if (const auto proxy = host.node().registry->find(actor_proxy_key()))
+    return start_actor_call(proxy, actor, std::move(request));
+  host.after(std::chrono::milliseconds{10}, [&host, actor, request]() mutable {
+    call_plain_actor(host, actor, std::move(request));
+  });
+}
+
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
                                                  const principal& caller) {
@@ -145,9 +164,11 @@ actor_transport::~actor_transport() = default;
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>(waiter_);
   // If the actor terminates first, a coroutine that awaits the call must be released.
-  const std::shared_ptr<detail::call_state> guarded{state.get(),
-                                                    [state](auto*) { state->drop_callback(); }};
-  std::function callback = [guarded](call_outcome result) { guarded->complete(std::move(result)); };
+  std::shared_ptr<detail::call_state> guarded{state.get(),
+                                              [state](auto*) { state->drop_callback(); }};
+  outcome_handler callback = [guarded = std::move(guarded)](call_outcome&& result) {
+    guarded->complete(std::move(result));
+  };
   if (const auto& observer = host_.node().observer)
     callback = observer->trace_call(host_.name(), request, std::move(callback));
   submit(std::move(request), std::move(callback));
@@ -181,17 +202,17 @@ void actor_transport::route(detail::call_request& request,
     return gateways_->submit(request.to.key, std::move(call));
   }
   const auto to = locate_receiver(host_.node(), request.to);
-  if (to.service == nullptr)
-    return post_when_running(
-        host_, actor_proxy_key(),
-        call_actor{
-            to.info->name,
-            {.type = type,
-             .body = std::move(request.body),
-             .callback = deliver_in(host_, std::move(callback)),
-             .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
-             .counted_as = type,
-             .node = std::move(request.to.key)}});
+  if (to.service == nullptr) {
+    detail::check_actor_options(request.options);
+    return call_plain_actor(
+        host_, to.info->name,
+        {.type = type,
+         .body = std::move(request.body),
+         .callback = post_outcome_to(host_, std::move(callback)),
+         .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
+         .counted_as = type,
+         .node = std::move(request.to.key)});
+  }
   if (request.resume) detail::check_request_id(*request.resume);
   const auto* handler = to.info->find(type);
   if (handler != nullptr && handler->is_read_only) request.options.read_only = true;

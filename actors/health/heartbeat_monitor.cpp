@@ -94,6 +94,7 @@ class heartbeat_monitor final : public node_actor {
   void end_incarnation(monitored_node& target, time_point time);
   void set_state(monitored_node& target, node_state state, status_cause cause, std::string reason);
   void on_link_down(const link_down& down);
+  void confirm_exit(const monitored_node& target, status_cause cause, const char* reason);
   void notify_early(const monitored_node& target, node_state state, status_cause cause,
                     const char* reason);
   void notify_membership(const node_status_changed& change);
@@ -460,6 +461,8 @@ void heartbeat_monitor::on_leave(node_id from, std::uint64_t incarnation) {
   end_incarnation(*target, now());
   if (target->state == node_state::alive)
     set_state(*target, node_state::suspected, status_cause::shutdown, "has shut down");
+  else
+    confirm_exit(*target, status_cause::shutdown, "has shut down");
 }
 
 // Ignores the heartbeats of the ended incarnation for one timeout, because some may still be in
@@ -494,13 +497,24 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, stat
 /// connection therefore already notifies the early watchers.
 void heartbeat_monitor::on_link_down(const link_down& down) {
   auto* target = find(down.node);
+  constexpr auto refusal = "is gone (its port refuses connections)";
+  if (target != nullptr && down.refused) confirm_exit(*target, status_cause::connection, refusal);
   if (target == nullptr || target->state != node_state::alive) return;
   if (down.refused)
-    set_state(*target, node_state::suspected, status_cause::connection,
-              "is gone (its port refuses connections)");
+    set_state(*target, node_state::suspected, status_cause::connection, refusal);
   else if (!std::exchange(target->suspected_early, true))
     notify_early(*target, node_state::unknown, status_cause::connection,
                  "has closed its connection");
+}
+
+/// Reports that a node which was only silent has exited, so that no call waits for it any longer.
+/// The state stays the same, so the watchers without `on_change` have nothing to learn.
+void heartbeat_monitor::confirm_exit(const monitored_node& target, status_cause cause,
+                                     const char* reason) {
+  if (target.state != node_state::suspected || target.cause != status_cause::silence) return;
+  auto change = status_of(target, cause);
+  change.reason = reason;
+  notify_membership(change);
 }
 
 void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,

@@ -458,6 +458,9 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
     return reject_call(call, 400, "node: " + name + " is not an actor on each node; omit it");
   const auto wait = parse_wait_preference(request);
   if (!wait) return reject_call(call, 400, wait.error().text);
+  if (actor != nullptr && *wait == std::chrono::seconds{0})
+    return reject_call(call, 400,
+                       "Prefer: a call to a plain actor cannot be resumed; wait at least 1 second");
   // A shorter wait applies to an entity only after the commit, so that it gets the status 202.
   if (*wait && (actor != nullptr || **wait > node_->timing.request_timeout))
     options->timeout = **wait;

@@ -193,17 +193,18 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const bool has_late_reply =
         entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
     const auto timeout = detail::timeout_or(options.timeout, node_->timing.request_timeout);
-    // The long poll for a late reply starts after the commit.
-    if (timeout > node_->timing.request_timeout && !has_late_reply)
-      reply.start_long_poll(timeout + event_loop_grace, fallback_response(options));
-    else
-      reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
+    reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
     const auto flow = flow_of(target, *parsed->body, access, caller);
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
     calls_.push_back({reply, parsed->reply, {}});
     calls_.back().is_read_only = options.read_only;
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
+    // The long poll for a late reply starts after the commit.
+    if (timeout > node_->timing.request_timeout && !has_late_reply) {
+      calls_.back().further_wait = timeout - node_->timing.request_timeout + event_loop_grace;
+      has_long_calls_ = true;
+    }
     if (has_late_reply)
       calls_.back().open = std::make_shared<open_call>(
           open_call{{*node_, service_, requests_.back(), entity->resumed, entity->cancels},
@@ -233,6 +234,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
         self->on_outcome(i, std::move(outcome));
       };
+    if (has_long_calls_)
+      node_->ports.clock->after(node_->timing.request_timeout, gateway_,
+                                task{[weak = weak_from_this()] {
+                                  if (const auto self = weak.lock()) self->start_long_polls();
+                                }});
     understudy::post(gateway_, execute_batch{std::exchange(requests_, {}), service_});
   }
 
@@ -251,6 +257,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     bool is_read_only = false;
     std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
     std::shared_ptr<open_call> open = {};
+    /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
+    std::chrono::milliseconds further_wait{0};
 
     void respond(std::size_t bytes_max) const {
       if (open && open->target.cancels && outcome.kind == outcome_kind::cancelled)
@@ -261,9 +269,22 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     }
   };
 
+  /// Lets the calls that have outlasted the request timeout make room for other requests.
+  void start_long_polls() const {
+    const std::string text =
+        "the node stopped, did not respond in time, or has no room for another long wait";
+    for (const auto& each : calls_)
+      if (each.further_wait.count() > 0)
+        each.reply.start_long_poll(each.further_wait,
+                                   each.is_read_only
+                                       ? rejected_response(message::Reason::TIMED_OUT, text)
+                                       : unknown_response(text));
+  }
+
   /// Collects an outcome. The gateway runs the posted task after its current message, and so after
   /// the other outcomes that have arrived in that message.
   void on_outcome(std::size_t index, call_outcome outcome) {
+    calls_[index].further_wait = {};
     auto done = std::move(calls_[index]);
     const bool is_executed = outcome.kind == outcome_kind::done;
     done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
@@ -329,6 +350,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::string service_;
   caf::actor gateway_;
   std::vector<execute_request> requests_;
+  bool has_long_calls_ = false;
   std::deque<call> calls_;      ///< One element per request, in the same order.
   std::deque<call> completed_;  ///< The calls whose outcome waits for send_completed().
 };

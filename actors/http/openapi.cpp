@@ -38,7 +38,7 @@ constexpr std::string_view openapi_frame = R"json({
       "If-Match": {"in": "header", "description": "The ETag that the changed records must have."},
       "traceparent": {"in": "header", "description": "The W3C trace context of the caller. An invalid value is ignored."},
       "Prefer": {"in": "header", "description": "wait=SECONDS, at most 300, sets how long the node waits for the reply. Only a late reply and a plain actor take less than the request timeout."},
-      "node": {"in": "query", "description": "Only for an actor on each node: the node whose actor answers, instead of the receiving node."},
+      "node": {"in": "query", "description": "The node whose actor answers, instead of the receiving node."},
       "Understudy-Caller": {"in": "header", "description": "The end user for whom a trusted backend acts."},
       "Understudy-Groups": {"in": "header", "description": "The groups of that end user, separated by commas."}
     },
@@ -201,12 +201,12 @@ class openapi_writer {
       response["content"] = json_content({{"anyOf", {error, outcome}}});
   }
 
-  void add(const service& described) {
+  void add(const service& described, bool is_on_each_node) {
     const auto path = "/api/v1/services/" + described.name() + "/";
     for (const auto& each : described.requests())
       if (!each.is_internal)
         add_call(path + each.request.getShortDisplayName().cStr(), each.request, each.reply,
-                 {"node"});
+                 is_on_each_node ? names{"node"} : names{});
     for (const auto& each : described.receivers())
       if (each.kind == detail::receiver_kind::entity) add_entity(path + each.name, each);
   }
@@ -300,9 +300,11 @@ class openapi_writer {
 }  // namespace
 
 std::string openapi_document(const std::string& program, const std::string& version,
-                             const std::vector<service>& services) {
+                             const std::vector<service>& services,
+                             const std::vector<service>& each_node_actors) {
   openapi_writer writer;
-  for (const auto& each : services) writer.add(each);
+  for (const auto& each : services)
+    writer.add(each, std::ranges::count(each_node_actors, each.name(), &service::name) > 0);
   return writer.finish(program, version);
 }
 

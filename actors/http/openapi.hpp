@@ -16,8 +16,10 @@ namespace understudy {
 
 inline constexpr std::string_view openapi_path = "/api/v1/openapi.json";
 
-/// Returns the document for `services`, which include the singletons. `version` may be empty.
+/// Returns the document for `services`, which include the plain actors. `version` may be empty.
+/// `each_node_actors` repeats the actors that take the parameter `node`.
 std::string openapi_document(const std::string& program, const std::string& version,
-                             const std::vector<service>& services);
+                             const std::vector<service>& services,
+                             const std::vector<service>& each_node_actors = {});
 
 }  // namespace understudy

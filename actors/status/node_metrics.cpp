@@ -8,6 +8,7 @@
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/live/process_metrics.hpp"
 #include "runtime/posix/thread_clocks.hpp"
 #include "runtime/service/receiver_info.hpp"
@@ -21,11 +22,11 @@ namespace {
 
 constexpr std::chrono::milliseconds scrape_view_timeout{1000};
 
-void name_request_types(telemetry& recorder, const service& definition) {
+void name_request_types(telemetry& recorder, const service& definition, bool is_plain_actor) {
   const auto& name = definition.name();
   (void)recorder.series(name);
   for (const auto& each : definition.requests())
-    if (!each.is_internal)
+    if (!each.is_internal || is_plain_actor)
       recorder.name_type(name, each.id, each.request.getShortDisplayName().cStr());
   for (const auto& entity : definition.receivers()) {
     if (entity.kind != detail::receiver_kind::entity) continue;
@@ -162,7 +163,9 @@ void describe_program(const node_context& node, const std::string& name,
                     {"application", name},
                     {"application_version", application_version}})
       .set(1);
-  for (const auto& each : services) name_request_types(*node.telemetry, each);
+  for (const auto& each : services)
+    name_request_types(*node.telemetry, each,
+                       node.entity_host && node.entity_host->find_actor(each.name()) != nullptr);
 }
 
 void send_metrics(const node_context& node, const std::vector<reported_service>& services,

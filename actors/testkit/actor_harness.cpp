@@ -101,12 +101,11 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
   });
   auto& host = simulation_->node(node_);
   const auto send = [&] {
-    post(host.context()->registry->find(actor_proxy_key()),
-         call_actor{receiver_.name,
-                    {type,
-                     body,
-                     [result](call_outcome ended) { result->complete(std::move(ended)); },
-                     {.timeout = timeout}}});
+    const auto proxy = host.context()->registry->find(actor_proxy_key());
+    const auto complete = [result, to = proxy.address()](const call_outcome& ended) {
+      post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
+    };
+    start_actor_call(proxy, receiver_.name, {type, body, complete, {.timeout = timeout}});
   };
   is_running_ ? send() : run_simulation([&] { host.call(send); });
   return result;

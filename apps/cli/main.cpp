@@ -140,8 +140,9 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
 int dispatch(const command_parser& parser, cli_options& cli, const app& application,
              const app_factory& make_app) {
   if (parser.is_selected("openapi"))
-    return print_response({200, openapi_document(application.name, application.version,
-                                                 callable_services(application))});
+    return print_response(
+        {200, openapi_document(application.name, application.version,
+                               callable_services(application), each_node_services(application))});
   if (parser.is_selected("losses") && !cli.losses.replay)
     return list_losses(application, cli.losses);
   if (cli.restore.verify_only) return run_restore_command(application, nullptr, cli.restore);

@@ -23,7 +23,8 @@ bool is_kill(caf::mailbox_element& element) {
   return exit != nullptr && exit->reason == caf::exit_reason::kill;
 }
 
-/// Runs the actors of run_in_slices() that have messages, in turns. Each event loop has one queue.
+/// Runs the actors of run_in_slices() that have messages, in turns. A turn is one message,
+/// because any handler may be slow. Each event loop has one queue.
 class slice_queue {
  public:
   /// Schedules `actor`, from any thread.
@@ -43,8 +44,6 @@ class slice_queue {
  private:
   /// Long enough that a poll costs less than 1 % of it, and shorter than a round trip on a LAN.
   static constexpr std::chrono::microseconds slice_length{100};
-  /// The messages that an actor handles between two readings of the clock.
-  static constexpr std::size_t turn_messages_max = 16;
   static inline thread_local slice_queue* running = nullptr;
 
   static void run_later(actor_loop& loop, std::shared_ptr<slice_queue> queue) {
@@ -60,8 +59,7 @@ class slice_queue {
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
-      if (static_cast<loop_actor*>(next->get())->resume(&loop, turn_messages_max) ==
-          caf::resumable::resume_later)
+      if (static_cast<loop_actor*>(next->get())->resume(&loop, 1) == caf::resumable::resume_later)
         ready_.push_back(std::move(next));
     } while (!ready_.empty() && std::chrono::steady_clock::now() < end);
     running = nullptr;
@@ -118,7 +116,10 @@ bool loop_actor::dispatch_directly(const Content& content) {
 }
 
 void loop_actor::launch(actor_loop* unit, bool lazy, bool hide) {
-  event_based_actor::launch(loop_ != nullptr ? loop_ : unit, lazy, hide);
+  if (!runs_in_slices_)
+    return event_based_actor::launch(loop_ != nullptr ? loop_ : unit, lazy, hide);
+  slice_unit sliced{*this, *loop_};
+  event_based_actor::launch(&sliced, lazy, hide);
 }
 
 caf::resumable::subtype_t loop_actor::subtype() const noexcept {
@@ -179,12 +180,29 @@ void loop_actor::enqueue(caf::strong_actor_ptr from, caf::message_id id, caf::me
   enqueue(caf::make_mailbox_element(std::move(from), id, {}, std::move(content)), unit);
 }
 
+namespace {
+
+/// Like get_single(), for a message from post(). Compares one pointer instead of two type names.
+template <class T>
+const T* get_posted(caf::mailbox_element& element) {
+  if (&typeid(element) != &typeid(caf::mailbox_element_vals<T>)) return nullptr;
+  return &element.content().get_as<T>(0);
+}
+
+}  // namespace
+
 caf::invoke_message_result loop_actor::consume(caf::mailbox_element& element) {
   auto result = caf::invoke_message_result::consumed;
+  const auto* work = direct_dispatch_ ? get_posted<task>(element) : nullptr;
+  const auto* value = direct_dispatch_ ? get_posted<local_message>(element) : nullptr;
   auto handle = [&] {
-    if (!dispatch_directly(element.content())) result = event_based_actor::consume(element);
+    if (work != nullptr) return (*work)();
+    if (value != nullptr ? !direct_handlers_.dispatch(*value)
+                         : !dispatch_directly(element.content()))
+      result = event_based_actor::consume(element);
   };
-  interceptor_ && !is_kill(element) ? interceptor_(handle) : handle();
+  interceptor_ && (work != nullptr || value != nullptr || !is_kill(element)) ? interceptor_(handle)
+                                                                             : handle();
   return result;
 }
 

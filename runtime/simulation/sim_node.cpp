@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/cluster/node_status.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
@@ -302,6 +303,29 @@ void node::schedule_restart() {
   });
 }
 
+namespace {
+
+/// Tells the running nodes that the port of `ended` refuses connections. A real node learns that at
+/// once. Here the news comes after the heartbeat timeout, so that a failover must work without it.
+void schedule_refusals(world& sim, const node& ended) {
+  const auto& times = sim.options().timing;
+  sim.schedule_call(
+      times.heartbeat_timeout + times.heartbeat, [&sim, &ended, start = ended.start_count()] {
+        if (ended.start_count() != start || ended.powered_off() || ended.foreign()) return;
+        for (std::size_t i = 0; i < sim.nodes().size(); ++i) {
+          auto& peer = *sim.nodes()[i];
+          if (!peer.running() || peer.paused() || peer.foreign() ||
+              peer.context()->links->is_running(ended.id()) ||
+              sim.network().is_cut(i, ended.index()) || sim.network().is_cut(ended.index(), i))
+            continue;
+          if (const auto monitor = peer.context()->registry->find(monitor_key()))
+            peer.call([&] { post(monitor, link_down{ended.id(), /*refused=*/true}); });
+        }
+      });
+}
+
+}  // namespace
+
 void node::terminate(exit_kind kind) {
   auto process = incarnation_;
   process->died_at = clock_.now();
@@ -327,6 +351,7 @@ void node::terminate(exit_kind kind) {
   process->executor.reset();
   process->context.reset();
   if (kind == exit_kind::power_loss) disk_->lose_unsynced();
+  if (kind != exit_kind::power_loss) schedule_refusals(world_, *this);
   if (process->live_actors != 0)
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
                 " are still alive after the node terminated");

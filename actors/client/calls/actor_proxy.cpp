@@ -53,15 +53,12 @@ class actor_proxy final : public node_actor {
 
   caf::behavior make_behavior() override {
     inspect_backlog("calls to plain actors", [this] { return calls_->size(); });
-    post(node().registry->find(monitor_key()), watch_nodes{handle()});
-    const local_handlers handlers{
-        [this](const call_actor& call) { calls_->start(call.actor, std::move(call.request)); },
-        [this](const request_ended& ended) { on_request_ended(ended); },
-        [this](const execute_batch& batch) { execute(batch); },
-        [this](const instance_changed& change) { broadcast(change); },
-        [this](const node_status_changed& change) { calls_->on_node_status(change); },
-        [](const cancel_call&) {}};
-    set_direct_handlers(handlers);
+    post(node().registry->find(monitor_key()),
+         watch_nodes{.watcher = handle(),
+                     .on_change = [this](const auto& change) { calls_->on_node_status(change); }});
+    const local_handlers handlers{[this](const execute_batch& batch) { execute(batch); },
+                                  [this](const instance_changed& change) { broadcast(change); },
+                                  [](const cancel_call&) {}};
     return serve(
         dispatch_table{
             {on_frame<message::ActorRequest>(std::bind_front(&actor_proxy::on_request, this)),
@@ -72,15 +69,32 @@ class actor_proxy final : public node_actor {
         handlers);
   }
 
-  /// Destroys the callbacks of the pending calls, whose callers thereby get the outcome unknown.
   void on_exit() override {
     node_actor::on_exit();
     for (const auto& each : actors_)
       if (const auto found = node().registry->find(gateway_key(each.name));
           found && found.address() == address())
         node().registry->remove(gateway_key(each.name), found);
+    calls_->abandon();
     calls_.reset();
     executions_.expire(time_point::max());
+  }
+
+  static actor_proxy& of(const caf::actor& proxy) {
+    return *static_cast<actor_proxy*>(caf::actor_cast<caf::abstract_actor*>(proxy));
+  }
+
+  void start_call(const std::string& actor, execute_request&& request) {
+    if (calls_) return calls_->start(actor, std::move(request));
+    request.callback(
+        {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
+  }
+
+  void end_request(const attempt_id& attempt, attempt_outcome&& outcome) {
+    if (!calls_) return;
+    if (attempt.node == node().id) return calls_->on_answer(attempt, std::move(outcome));
+    executions_.complete(attempt, send_reply(attempt, outcome), now());
+    schedule_expiry();
   }
 
  private:
@@ -120,10 +134,13 @@ class actor_proxy final : public node_actor {
     const auto timeout = std::min<duration>(
         std::chrono::milliseconds{request.getTimeoutMillis()},
         std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
-    switch (executions_.admit(attempt, request.getReceiverStart(), now() + timeout)) {
+    const auto deadline = now() + timeout;
+    switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
       case execution_table::attempt_state::unseen:
-        return post(receiver,
-                    actor_delivery{std::make_shared<actor_request>(handle(), attempt, f)});
+        // The copy with the body is lost or late, so the caller must start another attempt.
+        if (!request.hasBody()) return end_request(attempt, std::nullopt);
+        return post(receiver, actor_delivery{
+                                  std::make_shared<actor_request>(handle(), attempt, deadline, f)});
       case execution_table::attempt_state::running: return;
       case execution_table::attempt_state::replied:
         if (const auto reply = executions_.repeat_reply(attempt, now()); !reply.empty())
@@ -140,16 +157,12 @@ class actor_proxy final : public node_actor {
                                                : " no longer has the outcome of the request")});
   }
 
-  void on_request_ended(const request_ended& ended) {
-    if (ended.attempt.node == node().id)
-      return calls_->on_answer(ended.attempt, std::move(ended.outcome));
-    executions_.complete(ended.attempt, send_reply(ended.attempt, ended.outcome), now());
-    schedule_expiry();
-  }
-
   frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome) {
+    // The true reply may have been too large to store, and may still be on its way.
+    auto head = proxy_envelope(node());
+    head.may_overtake = !outcome || outcome->kind != outcome_kind::unknown;
     auto reply = make_frame<message::ActorReply>(
-        proxy_envelope(node()),
+        head,
         [&](message::ActorReply::Builder out) {
           out.setStart(attempt.start);
           out.setSlot(attempt.slot);
@@ -210,6 +223,16 @@ actor_key actor_proxy_key() {
 
 actor_key plain_actor_key(const std::string& name) {
   return actor_key_of("actor/" + name);
+}
+
+void start_actor_call(const caf::actor& proxy, const std::string& actor,
+                      execute_request&& request) {
+  actor_proxy::of(proxy).start_call(actor, std::move(request));
+}
+
+void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
+                       attempt_outcome&& outcome) {
+  actor_proxy::of(proxy).end_request(attempt, std::move(outcome));
 }
 
 caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,

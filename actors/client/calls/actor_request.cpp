@@ -8,17 +8,19 @@
 
 namespace understudy {
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, std::uint64_t type,
-                             std::shared_ptr<capnp::MessageBuilder> body)
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
+                             std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
+      deadline_(deadline),
       type_(type),
       body_(body->getRoot<capnp::AnyPointer>().asReader()) {
   owner_ = std::move(body);
 }
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, frame received)
-    : proxy_(std::move(proxy)), attempt_(attempt) {
+actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point deadline,
+                             frame received)
+    : proxy_(std::move(proxy)), attempt_(attempt), deadline_(deadline) {
   auto opened = std::make_shared<opened_frame>(std::move(received));
   const auto request = opened->body<message::ActorRequest>();
   type_ = request.getType();
@@ -41,7 +43,16 @@ capnp::AnyPointer::Reader actor_request::start(std::function<void()> on_end) {
 
 void actor_request::finish(attempt_outcome&& outcome) {
   if (phase_.exchange(phase::ended) == phase::ended) return;
-  post(std::exchange(proxy_, nullptr), request_ended{attempt_, std::move(outcome)});
+  const auto proxy = std::move(proxy_);
+  post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome)]() mutable {
+         end_actor_request(proxy, attempt, std::move(ended));
+       }});
+  if (on_end_) on_end_();
+}
+
+void actor_request::finish_on_loop(attempt_outcome&& outcome) {
+  if (phase_.exchange(phase::ended) == phase::ended) return;
+  end_actor_request(proxy_, attempt_, std::move(outcome));
   if (on_end_) on_end_();
 }
 

@@ -18,6 +18,9 @@ namespace {
 /// For how many of a singleton's heartbeats a reply may still be on its way after a failover.
 constexpr int failover_grace_heartbeats = 5;
 
+/// A larger request is not repeated as a whole, because the instance usually holds it already.
+constexpr std::size_t repeated_request_bytes_max = 4u << 10;
+
 }  // namespace
 
 outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
@@ -35,21 +38,18 @@ void outgoing_calls::start(const std::string& actor, execute_request&& request) 
     if (auto observed = observe_call(node(), to.name, request))
       request.callback = std::move(observed->callback);
   auto& added = add(to, std::move(request));
-  static const auto usual_max = singleton_config{}.requests_max;
+  const auto now = added.started_at;
+  wake_by(now + node().timing.heartbeat, now);
   if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
   if (!to.singleton && added.node != node().id && !node().has_node(added.node))
     return fail(added, Reason::MALFORMED,
                 "the cluster has no node named \"" + added.request.node + "\"");
-  // The backlog of one actor must stop neither the services nor the other actors. The calls thus
-  // take only half of the room, and the first call to each actor is exempt.
-  if (to.pending_count > (to.singleton ? to.singleton->requests_max : usual_max) ||
-      (to.pending_count > 1 && memory_.bytes() > memory_.limit() / 2))
+  if (exceeds_limits(added))
     return fail(added, Reason::OVERLOADED,
                 "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
-  const auto now = added.started_at;
   const auto slot = added.slot;
   try_send(added, now);
-  if (slots_[slot]) wake_by(std::min(deadline_of(added), now + node().timing.heartbeat), now);
+  if (slots_[slot]) wake_by(deadline_of(added), now);
 }
 
 outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& request) {
@@ -67,9 +67,22 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
   if (added.request.flow.caller != 0) added.withdrawal_count = node().withdrawal_count();
-  ++to.pending_count;
+  added.queue = &to.backlogs[added.node];
+  if (added.queue->count++ == 0) ++backlog_count_;
+  added.queue->bytes += added.bytes;
   memory_.add(added.bytes);
   return added;
+}
+
+/// The calls that wait for a dead node or a failing actor must stop neither the services nor other
+/// calls. The calls therefore get half of the room, and beyond that each backlog gets an equal
+/// share.
+bool outgoing_calls::exceeds_limits(const call& added) const {
+  static const auto usual_max = singleton_config{}.requests_max;
+  const auto& [count, bytes] = *added.queue;
+  if (count > (added.to.singleton ? added.to.singleton->requests_max : usual_max)) return true;
+  const auto room = memory_.limit() / 2;
+  return count > 1 && memory_.bytes() > room && bytes > room / backlog_count_;
 }
 
 /// Starts an attempt if an instance is known.
@@ -86,12 +99,13 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   post(node().registry->find(waiting.to.key),
        actor_delivery{std::make_shared<actor_request>(
            proxy_.handle(), attempt_id{node().id, start_, waiting.slot, last_number_},
-           waiting.request.type, waiting.request.body)});
+           deadline_of(waiting), waiting.request.type, waiting.request.body)});
 }
 
 void outgoing_calls::transmit(call& pending, time_point now) {
   auto& sent = *pending.sent;
   const auto rest = std::max<duration>(deadline_of(pending) - now, {});
+  const bool has_body = sent.send_count == 0 || pending.bytes <= repeated_request_bytes_max;
   const auto fill = [&](message::ActorRequest::Builder out) {
     out.setStart(start_);
     out.setId(sent.number);
@@ -101,13 +115,15 @@ void outgoing_calls::transmit(call& pending, time_point now) {
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
-    out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
+    if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
-  const auto error = node().send(sent.instance.node, make_frame<message::ActorRequest>(
-                                                         proxy_envelope(node()), fill,
-                                                         pending.request.body->sizeInWords() + 24));
+  auto head = proxy_envelope(node());
+  head.may_overtake = has_body;  // The question must not pass the request.
+  const auto words = 24 + (has_body ? pending.request.body->sizeInWords() : 0);
+  const auto error =
+      node().send(sent.instance.node, make_frame<message::ActorRequest>(head, fill, words));
   // Linear backoff, because the instance may hold the request for minutes.
-  sent.resend_at = now + transfer_time(pending.bytes) +
+  sent.resend_at = now + transfer_time(has_body ? pending.bytes : 0) +
                    std::min<duration>(2 * node().timing.heartbeat * ++sent.send_count,
                                       node().timing.request_timeout / 4);
   if (error == errc::none || sent.send_count > 1) return;
@@ -169,7 +185,7 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
 
 void outgoing_calls::on_node_status(const node_status_changed& change) {
   if (change.state == node_state::unknown) return;
-  if (change.state == node_state::suspected || change.process_ended())
+  if (change.state != node_state::alive || change.process_ended())
     for (auto& [name, each] : receivers_) each.instances.forget(change.node);
   suspected_.erase(change.node);
   if (change.state == node_state::alive) {
@@ -195,6 +211,14 @@ void outgoing_calls::stop() {
     if (each && !each->sent) fail(*each, message::Reason::STOPPING, "the node is shutting down");
 }
 
+void outgoing_calls::abandon() {
+  on_idle_ = [] {};
+  for (auto& each : slots_)
+    if (each)
+      fail(*each, message::Reason::STOPPING,
+           "the node stopped serving before the request had an outcome");
+}
+
 // -- Outcomes
 
 void outgoing_calls::fail(call& ended, message::Reason reason, const std::string& text) {
@@ -204,7 +228,8 @@ void outgoing_calls::fail(call& ended, message::Reason reason, const std::string
 void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
   record(ended, outcome);
   const auto callback = std::move(ended.request.callback);
-  --ended.to.pending_count;
+  if (--ended.queue->count == 0) --backlog_count_;
+  ended.queue->bytes -= ended.bytes;
   memory_.remove(ended.bytes);
   free_slots_.push_back(ended.slot);
   slots_[free_slots_.back()].reset();
@@ -297,6 +322,8 @@ void outgoing_calls::tick() {
     if (each) check(*each, now, wanted);
   for (const auto each : wanted) query(each);
   send_waiting();
+  for (auto& [name, each] : receivers_)
+    std::erase_if(each.backlogs, [](const auto& entry) { return entry.second.count == 0; });
   if (size() == 0) {
     slots_.clear();
     return free_slots_.clear();

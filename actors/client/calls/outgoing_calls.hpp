@@ -47,14 +47,21 @@ class outgoing_calls {
   void on_node_status(const node_status_changed& change);
   /// Rejects the waiting calls, and all later calls.
   void stop();
+  /// Ends all calls, because the proxy terminates.
+  void abandon();
 
   std::size_t size() const { return slots_.size() - free_slots_.size(); }
 
  private:
+  /// The pending calls to one actor on one node, or to one singleton.
+  struct backlog {
+    std::size_t count = 0;
+    std::size_t bytes = 0;
+  };
   struct receiver : proxied_actor {
     actor_key key = plain_actor_key(name);
     actor_locator instances = {};
-    std::size_t pending_count = 0;
+    std::map<node_id, backlog> backlogs = {};             ///< tick() drops the empty ones.
     std::map<std::uint64_t, request_series> series = {};  ///< By request type.
   };
   struct attempt {
@@ -72,6 +79,7 @@ class outgoing_calls {
     std::uint32_t slot = 0;
     std::uint64_t position = 0;  ///< Orders the calls by arrival.
     node_id node;                ///< None for a singleton.
+    backlog* queue = nullptr;
     time_point started_at;
     duration timeout{};
     std::size_t bytes = 0;
@@ -81,6 +89,7 @@ class outgoing_calls {
 
   const node_context& node() const { return proxy_.node(); }
   call& add(receiver& to, execute_request&& request);
+  bool exceeds_limits(const call& added) const;
   void try_send(call& waiting, time_point now);
   void transmit(call& pending, time_point now);
   void send_waiting();
@@ -102,6 +111,7 @@ class outgoing_calls {
   std::map<std::string, receiver, std::less<>> receivers_;
   std::deque<std::optional<call>> slots_;
   std::vector<std::uint32_t> free_slots_;
+  std::size_t backlog_count_ = 0;  ///< The backlogs that are not empty.
   std::set<node_id> suspected_;
   time_point wake_at_ = time_point::max();  ///< The time of the next tick().
   bool is_stopping_ = false;

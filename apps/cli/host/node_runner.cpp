@@ -95,9 +95,10 @@ class app_assembly final : public node_assembly {
     auto api = std::make_shared<admin_api>(node, reported_services(application_, config_),
                                            config_.services, add_status, check_settings,
                                            each_node_services(application_));
-    api->add_page(std::string{openapi_path},
-                  {200, openapi_document(application_.name, application_.version,
-                                         callable_services(application_))});
+    api->add_page(
+        std::string{openapi_path},
+        {200, openapi_document(application_.name, application_.version,
+                               callable_services(application_), each_node_services(application_))});
     for (const auto& [path, file] : application_.pages)
       api->add_page(path, {200,
                            file.body,

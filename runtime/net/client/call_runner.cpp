@@ -120,7 +120,9 @@ std::int64_t call_runner::seconds_to_wait(const routed_call& routed,
   // No further attempt can follow, so the node must not give up before this client does.
   if (routed.resend == resend_rule::never &&
       (routed.is_for_plain_actor || call_.options.timeout.count() > 0))
-    return (deadline_ - kj::systemPreciseMonotonicClock().now()) / kj::SECONDS + 1;
+    return std::clamp<std::int64_t>(
+        (deadline_ - kj::systemPreciseMonotonicClock().now()) / kj::SECONDS + 1, 1,
+        detail::call_timeout_max.count());
   // The first attempt does not wait for a late reply, so that other calls can start. A later
   // attempt must end before its node looks like a node that has failed.
   return on_accepted_ ? 0

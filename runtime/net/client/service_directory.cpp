@@ -1,5 +1,6 @@
 #include "runtime/net/client/service_directory.hpp"
 
+#include "runtime/entity/actor_options.hpp"
 #include "runtime/net/client/responses.hpp"
 #include "runtime/net/http/entity_path.hpp"
 #include "runtime/printable.hpp"
@@ -127,6 +128,11 @@ result<routed_call> service_directory::route_to_actor(const std::string& name,
   if (call.to.receiver_class == nullptr || actor.is_on_each_node == call.to.key.empty())
     return failure{errc::invalid_input,
                    detail::actor_address_error(name, actor.actor_class, !actor.is_on_each_node)};
+  try {
+    detail::check_actor_options(call.options);
+  } catch (const rejected& e) {
+    return failure{errc::invalid_input, e.what()};
+  }
   auto routed = route_to_service(name, call);
   if (!routed) return routed;
   routed->is_for_plain_actor = true;

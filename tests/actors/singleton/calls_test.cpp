@@ -22,11 +22,13 @@ using testing::HasSubstr;
 struct call_record {
   std::map<std::uint64_t, int> executions;  ///< By Take.request.
   bool fails_to_start = false;
+  duration work{};  ///< The time that the handler of Take needs.
   std::vector<span> spans;
 };
 
 struct call_desk : actor {
-  using requests = list<Take, TakeLater, Hold, Crash, Decline>;
+  using requests = list<Take, TakeLater, Hold, Crash>;
+  using messages = list<Decline>;
   explicit call_desk(call_record* shared) : record(shared) {}
 
   void start() override {
@@ -34,6 +36,7 @@ struct call_desk : actor {
   }
   void on(Take::Reader take, Ticket::Builder ticket) {
     ++record->executions[take.getRequest()];
+    simulate_work(record->work);
     ticket.setRequest(take.getRequest());
   }
   void on(TakeLater::Reader take, responder<Ticket> response) {
@@ -159,7 +162,8 @@ TEST_P(ActorCalls, EndAtOnceIfTheResponderIsDropped) {
 TEST_P(RemoteActorCalls, EndAtOnceIfTheProcessEnds) {
   const auto held = held_call();
   cluster.node(host).kill();
-  EXPECT_TRUE(ends_as_unknown(held, 300ms));
+  // The simulator reports the closed port only after the heartbeat timeout.
+  EXPECT_TRUE(ends_as_unknown(held, timing{}.heartbeat_timeout + 2 * timing{}.heartbeat));
   const auto next = take({.timeout = 20s});
   cluster.advance(7s);
   cluster.node(host).start();
@@ -190,9 +194,10 @@ TEST_P(RemoteActorCalls, EndWhenASilentNodeIsReplacedOrRemoved) {
 }
 
 TEST_P(RemoteActorCalls, GetTheirReplyAfterALongOutageOfTheLink) {
-  const auto slow = take_after(1s, 60s);
+  const auto slow = take_after(200ms, 60s);
   cluster.advance(100ms);
-  cluster.network().cut(host, home);
+  // All links are cut, so that no singleton can move.
+  for (const auto& each : cluster.nodes()) cluster.network().isolate({each});
   cluster.advance(20s);
   cluster.network().heal();
   EXPECT_TRUE(slow.wait().done()) << slow.error_message();
@@ -242,6 +247,50 @@ TEST_P(ActorCalls, AreRejectedBeyondTheirLimitUntilOthersEnd) {
   EXPECT_THAT(refused.error_message(), HasSubstr("too many calls to desk"));
   cluster.advance(200ms);
   EXPECT_TRUE(take().wait().done());
+}
+
+TEST_P(RemoteActorCalls, ThatWaitForADeadNodeLeaveRoomForOtherCalls) {
+  if (GetParam().is_singleton) return;
+  cluster.node(host).crash();
+  for (int i = 0; i < 10'000; ++i) (void)take();
+  EXPECT_TRUE(take().wait().rejected());
+  EXPECT_TRUE(client().call<Take>(ref<call_desk>{home}).wait().done());
+}
+
+TEST_P(RemoteActorCalls, SendALargeRequestOnceUnlessItIsLost) {
+  std::size_t large_frames = 0;
+  cluster.network().set_observer(
+      [&](const sim::frame_event& sent) { large_frames += sent.bytes > 100'000 ? 1 : 0; });
+  cluster.network().cut(home, host);
+  const auto call = client().call<TakeLater>(desk,
+                                             [](auto request) {
+                                               request.setAfterMillis(20'000);
+                                               request.initLuggage(100'000);
+                                             },
+                                             {.timeout = 30s});
+  cluster.advance(10ms);
+  cluster.network().heal();
+  EXPECT_TRUE(call.wait().done()) << call.error_message();
+  EXPECT_EQ(large_frames, 2u);
+  EXPECT_EQ(record.executions[0], 1);
+}
+
+TEST_P(ActorCalls, DoNotRunOnceTheirTimeoutHasPassed) {
+  if (!GetParam().is_local) return;
+  record.work = 10ms;
+  (void)client().call<Crash>(desk).wait();
+  cluster.advance(1ms);
+  for (int i = 0; i < 100; ++i)
+    (void)take({.timeout = 200ms});  // These wait for the next instance.
+  cluster.advance(2s);
+  EXPECT_GT(record.executions.size(), 0u);
+  EXPECT_LE(record.executions.size(), 20u);
+}
+
+TEST_P(ActorCalls, AreRefusedWithAnOptionThatNeedsAReplicatedState) {
+  EXPECT_THAT(take({.idempotency_key = 7}).wait().error_message(),
+              HasSubstr("omit idempotency_key"));
+  EXPECT_TRUE(record.executions.empty());
 }
 
 TEST_P(ActorCalls, EndAtOnceIfTheReplyIsTooLarge) {

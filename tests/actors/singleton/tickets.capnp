@@ -11,6 +11,7 @@ struct Take {              # Requests the next ticket.
 struct TakeLater {         # Like Take, but the desk replies after `afterMillis`.
   request @0 :UInt64;
   afterMillis @1 :UInt32;
+  luggage @2 :Data;        # Only makes the request large.
 }
 
 struct Ticket {

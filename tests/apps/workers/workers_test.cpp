@@ -94,6 +94,7 @@ TEST(Workers, NeverLoseOrDoubleAJobUnderFaults) {
     });
     cluster.run_safety_phase();
     cluster.run_liveness_phase();
+    cluster.advance(3s);  // The last fault can still cost the dispatcher its lease.
     totals.push_back(cluster.client_at("b").call<CountPrimes>(pool, below(1000), {.timeout = 30s}));
     EXPECT_TRUE(totals.back().wait().done()) << totals.back().error_message();
     std::erase_if(totals, [](const auto& each) { return !each.done(); });

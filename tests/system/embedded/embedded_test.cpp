@@ -4,6 +4,7 @@
 #include "runtime/net/free_ports.hpp"
 #include "tests/actors/entity/flows.hpp"
 #include "tests/support/scoped_variable.hpp"
+#include "tests/support/soak.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/waiting.hpp"
 
@@ -253,6 +254,8 @@ TEST_F(EmbeddedNode, WritesWhileJobsRunAndStopsThemWhenItStops) {
 }
 
 TEST_F(EmbeddedNode, StopsAlthoughAJobIgnoresItsStopToken) {
+  if (!us::test::is_soak())
+    GTEST_SKIP() << "waits for 5 s; plain_actor_test does so in virtual time";
   is_gate_open = false;
   auto node = start_ready(options_of('a'));
   ASSERT_TRUE(node->call<Item>(us::ref<job_starter>{"a"}).wait().done());

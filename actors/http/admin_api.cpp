@@ -1,6 +1,7 @@
 #include "actors/http/admin_api.hpp"
 
 #include "actors/active_passive/roles.hpp"
+#include "actors/client/calls/actor_proxy.hpp"
 #include "actors/entity/crash_reporter.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/http/backup_api.hpp"
@@ -122,7 +123,7 @@ void hand_over_singleton(const routed_request& call) {
   const auto& registry = call.node->registry;
   if (!registry->find(singletons::manager_key(name)))
     return call.reply.send(http_error(404, "there is no singleton " + name));
-  if (!registry->find(singletons::instance_key(name)))
+  if (!registry->find(plain_actor_key(name)))
     return call.reply.send(http_error(409, name + " does not run on this node"));
   const auto group_supervisor = registry->find(replica_key(name));
   if (!group_supervisor) return call.reply.send(http_error(503, "the node is not serving"));

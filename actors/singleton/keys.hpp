@@ -14,9 +14,5 @@ namespace understudy::singletons {
 inline actor_key manager_key(std::string_view name) {
   return actor_key_of("singleton-host/" + std::string{name});
 }
-/// Returns the key of the instance, which is registered only on the node that runs the instance.
-inline actor_key instance_key(std::string_view name) {
-  return actor_key_of("singleton-instance/" + std::string{name});
-}
 
 }  // namespace understudy::singletons

@@ -48,10 +48,7 @@ manager::manager(caf::actor_config& config, node_ptr node, app_actor definition,
 void manager::on_exit() {
   node_actor::on_exit();
   if (lease_) lease_->revoke();
-  if (instance_) {
-    node().registry->remove(instance_key(singleton_.name), instance_);
-    caf::anon_send_exit(instance_, caf::exit_reason::kill);
-  }
+  if (instance_) caf::anon_send_exit(instance_, caf::exit_reason::kill);
   instance_ = nullptr;
   watch({}, {});
   release_waiters_.clear();
@@ -107,7 +104,6 @@ void manager::on_construction_failed(const std::string& reason) {
 
 void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
-  node().registry->add(instance_key(singleton_.name), instance_);
   if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
   // The cause of earlier failures may be gone, and a move would cost a working instance its data.
   report_to_group(workload_state::working);
@@ -150,7 +146,6 @@ void manager::release(bool force, completion callback) {
 
 void manager::on_down(const caf::down_msg& down) {
   if (!instance_ || down.source != instance_.address()) return;
-  node().registry->remove(instance_key(singleton_.name), instance_);
   instance_ = nullptr;
   const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
   set_live_gauge(false);

@@ -4,7 +4,6 @@
 #include "actors/leader_follower/open_store.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
-#include "actors/singleton/keys.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/failure_checker.hpp"
 #include "actors/testkit/message_checker.hpp"
@@ -483,9 +482,7 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
 
 std::string simulated_cluster::singleton_node(std::string_view singleton) const {
   for (const auto& name : sim_.nodes())
-    if (const auto context = sim_.node(name).context();
-        context && context->registry->find(singletons::instance_key(singleton)))
-      return name;
+    if (std::ranges::count(running_actors(sim_.node(name)), singleton) > 0) return name;
   return {};
 }
 

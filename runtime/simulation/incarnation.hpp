@@ -51,6 +51,7 @@ class incarnation {
   duration* blocking_time = nullptr;
 
   std::shared_ptr<disk_access> disk;
+  std::uint64_t disk_errors_at_start = 0;  ///< See disk_stats::errors.
   std::shared_ptr<executor_port> executor;
   std::shared_ptr<observer_port> observer;
   node_ptr context;

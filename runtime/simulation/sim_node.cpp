@@ -69,6 +69,7 @@ std::shared_ptr<incarnation> node::make_incarnation() {
   process->name = name_;
   process->clock = &clock_;
   process->disk = std::make_shared<disk_access>(*disk_);
+  process->disk_errors_at_start = disk_->stats().errors;
   process->executor = std::make_shared<executor_port>(process, executor_random_, *disk_);
   auto context = std::make_shared<node_context>();
   context->cluster = world_.options().cluster;
@@ -291,8 +292,12 @@ void node::handle_root_exit() {
 }
 
 bool node::has_cause_to_exit() {
-  return foreign_ || disk_->stats().errors > 0 || world_.nodes_with_altered_files.contains(name_) ||
-         !check_membership(*incarnation_->context->ports.disk);
+  if (foreign_) return true;
+  auto& last_excused = world_.last_excused_start[name_];
+  if (start_count_ > last_excused && disk_->stats().errors == incarnation_->disk_errors_at_start)
+    return !check_membership(*incarnation_->context->ports.disk);
+  last_excused = start_count_ + 1;  // The next process finds the same files.
+  return true;
 }
 
 void node::schedule_restart() {

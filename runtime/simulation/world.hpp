@@ -22,9 +22,9 @@
 #include "runtime/simulation/trace_hash.hpp"
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -116,8 +116,9 @@ class world {
   /// The number of calls to heal_all(). A fault that was scheduled under a lower number is ignored,
   /// which is how heal_all() cancels scheduled faults.
   std::uint64_t plan_generation = 0;
-  /// The nodes whose files a fault has damaged, or replaced by other files.
-  std::set<std::string> nodes_with_altered_files;
+  /// By node: the start count of the last process that may exit, because it may be the first to
+  /// read files that a fault has altered.
+  std::map<std::string, std::uint64_t> last_excused_start;
 
  private:
   friend void understudy::simulate_work(duration length);

@@ -51,6 +51,11 @@ undo_action stop_gracefully(node& target, bool upgrade) {
   };
 }
 
+/// Lets the running and the next process of `target` exit without failing the run.
+void excuse_next_start(world& sim, const node& target) {
+  sim.last_excused_start[target.name()] = target.start_count() + 1;
+}
+
 undo_action replace_disk(world& sim, node& target) {
   if (!target.running() || !sim.may_lose_disk(target.name())) return {};
   target.crash();
@@ -65,7 +70,7 @@ undo_action restore_disk(world& sim, node& target, bool copied) {
     if (!sim.may_lose_disk(target.name())) return;
     target.crash();
     target.disk().restore(backup, copied);
-    sim.nodes_with_altered_files.insert(target.name());
+    excuse_next_start(sim, target);
     target.start();
   };
 }
@@ -74,7 +79,7 @@ undo_action clone_disk(world& sim, node& from, node& to) {
   if (!to.running() || !sim.may_lose_disk(to.name())) return {};
   to.crash();
   to.disk().restore(from.disk().back_up(), true);
-  sim.nodes_with_altered_files.insert(to.name());
+  excuse_next_start(sim, to);
   return [&to] { to.start(); };
 }
 
@@ -83,7 +88,7 @@ undo_action damage_stored_file(world& sim, node& target) {
   auto random = sim.seeds().stream("damage/" + std::to_string(sim.event_count()));
   const auto damage = damage_random_file(target.disk(), random);
   if (!damage) return {};
-  sim.nodes_with_altered_files.insert(target.name());
+  excuse_next_start(sim, target);
   sim.log_event("on " + target.name() + ", " + to_string(*damage));
   return [&target] {
     target.kill();
@@ -182,7 +187,7 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::slow_handlers:
       delay_handlers(target, amount_as_delay(f));
       return [&target] { delay_handlers(target, {}); };
-    case fault_kind::flip_bits: sim.nodes_with_altered_files.insert(target.name()); [[fallthrough]];
+    case fault_kind::flip_bits: excuse_next_start(sim, target); [[fallthrough]];
     default: return inject_disk_fault(target.disk(), f);
   }
 }

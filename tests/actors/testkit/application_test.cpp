@@ -176,6 +176,23 @@ TEST(Application, FailsTheRunIfANodeExits) {
   EXPECT_THAT(failure_of([&] { cluster.advance(1s); }), HasSubstr("node b has exited: no licence"));
 }
 
+TEST(Application, MayExitOnlyInTheProcessThatMeetsADiskFault) {
+  bool refuses = false;
+  simulated_cluster cluster{{}, app_factory{[&] {
+                              if (refuses) throw std::runtime_error{"no licence"};
+                              return actor_app(false);
+                            }}};
+  auto& b = cluster.node("b");
+  b.disk().fail_writes();
+  ASSERT_TRUE(cluster.advance_until([&] { return b.disk().stats().errors > 0; }, 1s));
+  cluster.run_liveness_phase();
+  b.restart();
+  cluster.advance(1s);
+  refuses = true;
+  b.restart();
+  EXPECT_THAT(failure_of([&] { cluster.advance(1s); }), HasSubstr("no licence"));
+}
+
 /// Makes ids that are unique only if the actor lives as long as its process.
 struct id_maker : actor {
   using id = std::tuple<std::string, std::uint64_t, std::uint64_t>;

@@ -520,8 +520,11 @@ void simulated_cluster::run_liveness_phase(duration limit) {
 /// Each actor has to run only once, because a test may allow its actors to keep crashing.
 void simulated_cluster::await_actors(duration deadline) {
   std::set<std::pair<std::string, std::string>> pending;  // An actor and its node, if it has one.
-  for (const auto members = view(); const auto& [name, is_singleton] : actors_)
-    for (const auto& each : members->nodes) pending.emplace(name, is_singleton ? "" : each.name);
+  const auto newest = view();  // Is empty until the nodes have agreed on the first view.
+  for (const auto& host : sim_.nodes())
+    if (newest->nodes.empty() || newest->find(node_id_of(host)) != nullptr)
+      for (const auto& [name, is_singleton] : actors_)
+        pending.emplace(name, is_singleton ? "" : host);
   const auto is_running = [this](const auto& each) {
     const auto& [name, host] = each;
     return host.empty() ? !singleton_node(name).empty()

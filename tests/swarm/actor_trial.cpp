@@ -380,17 +380,22 @@ void actor_trial::drill_lost_node(const std::string& actor, duration limit) {
   const auto* watcher = running("clerk", caller);
   const auto restarts = watcher->restarts.at(host);
   world().node(host).kill();
-  const auto is_noticed = [&] {
-    return (*sent_)[id].ended_at && watcher->nodes.at(host) == node_change::unreachable;
-  };
   // `settings apply` may raise the heartbeat timeout from half the profile's to twice that.
+  if (!world().run_until([&] { return watcher->nodes.at(host) == node_change::unreachable; },
+                         8 * slack()))
+    require_of_actors("watch_nodes misses the loss of a node");
+  // A silent node may only be paused. A successor or a restart proves that the instance is gone.
+  const auto has_ended = [&] { return (*sent_)[id].ended_at.has_value(); };
   const auto& settings = *cluster_.config().find_singleton("chief");
-  if (!world().run_until(is_noticed, 8 * slack() + settings.lease_duration))
-    require_of_actors((*sent_)[id].ended_at ? "watch_nodes misses the loss of a node"
-                                            : "a call waits for an instance whose node is gone");
+  if (actor == "chief" &&
+      world().run_until([&] { return running(actor) != nullptr; }, 3 * settings.lease_duration) &&
+      !world().run_until(has_ended, 5 * settings.heartbeat + 4 * slack()))
+    require_of_actors("a call waits for an instance that has been replaced");
   world().node(host).start();
   if (!world().run_until([&] { return watcher->restarts.at(host) > restarts; }, limit))
     require_of_actors("watch_nodes misses the restart of a node");
+  if (!world().run_until(has_ended, slack()))
+    require_of_actors("a call waits for an instance whose node has restarted");
 }
 
 }  // namespace understudy::swarm

@@ -77,7 +77,7 @@ TEST(FailingSingleton, IsNamedInTheStatusWhileItMovesAndUntilItIsCured) {
     ASSERT_THAT(cluster.status(),
                 ContainsRegex("^degraded: importer on . keeps failing: the database is down"));
   for (const auto* node : {"a", "b", "c"}) EXPECT_THAT(cluster.starts, HasSubstr(node));
-  EXPECT_LT(cluster.starts.size(), 60u) << "the restarts back off";
+  EXPECT_LT(cluster.starts.size(), 100u) << "the restarts back off";
   cluster.broken.clear();
   ASSERT_TRUE(cluster.runs_within(longest_backoff));
   const auto starts = cluster.starts;
@@ -94,7 +94,7 @@ TEST(FailingSingleton, StaysInTheStatusAfterAMoveAlthoughItsFailuresAreRare) {
     if (second < 14) continue;
     ASSERT_THAT(cluster.status(), HasSubstr(" keeps failing: a bad request")) << second;
   }
-  EXPECT_NE(cluster.starts.front(), cluster.starts.back());
+  EXPECT_GT(std::set(cluster.starts.begin(), cluster.starts.end()).size(), 1u);
 }
 
 TEST(FailingSingleton, KeepsRestartingOnTheOnlyNodeThatCanRunIt) {

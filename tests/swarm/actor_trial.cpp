@@ -144,19 +144,25 @@ void actor_trial::track_disturbances() {
 
 void actor_trial::check_start(std::size_t index) {
   const auto& next = ledger_.lives[index];
-  std::string violation;
-  for (auto i = index; i-- > 0;) {
-    const auto& last = ledger_.lives[i];
-    if (last.actor != next.actor || (next.actor != "chief" && last.node != next.node)) continue;
-    violation = last.node == next.node ? "" : find_needless_move(i, next);
-    if (violation.empty()) violation = find_late_replacement(last, next);
-    if (violation.empty() && next.actor == "clerk" && last.process == next.process &&
-        !has_framework_restarts(next.node))
-      violation = "a bystander has restarted";
-    if (!violation.empty()) violation += "\n  " + describe_life(last) + ", then on " + next.node;
-    break;
-  }
-  if (ledger_.violation.empty()) ledger_.violation = violation;
+  // After a network partition, the last instance of a singleton need not be the youngest.
+  const auto end_of = [this](std::size_t i) {
+    return ledger_.lives[i].ended_at.value_or(duration::max());
+  };
+  std::optional<std::size_t> previous;
+  for (std::size_t i = 0; i < index; ++i)
+    if (const auto& each = ledger_.lives[i]; each.actor == next.actor &&
+                                             (next.actor == "chief" || each.node == next.node) &&
+                                             (!previous || end_of(i) >= end_of(*previous)))
+      previous = i;
+  if (!previous || !ledger_.violation.empty()) return;
+  const auto& last = ledger_.lives[*previous];
+  auto violation = last.node == next.node ? "" : find_needless_move(*previous, next);
+  if (violation.empty()) violation = find_late_replacement(last, next);
+  if (violation.empty() && next.actor == "clerk" && last.process == next.process &&
+      !has_framework_restarts(next.node))
+    violation = "a bystander has restarted";
+  if (!violation.empty())
+    ledger_.violation = violation + ": " + describe_life(last) + ", then on " + next.node;
 }
 
 std::string actor_trial::find_late_replacement(const actor_life& last, const actor_life& next) {
@@ -259,7 +265,11 @@ std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chor
         sent.result.outcome() == outcome_kind::unknown
             ? may_be_received
             : sent.result.state()->result().reason == message::Reason::OVERLOADED;
-    return is_early && !is_explained ? "a call does not wait for the next instance" : "";
+    // A waiting call gives up in the last tenth of its time, so that it can still be rejected.
+    const auto patience = (sent.deadline - sent.sent_at) * 9 / 10 - slack();
+    return ended_at - sent.sent_at < patience && !is_explained
+               ? "a call does not wait for the next instance"
+               : "";
   }
   const auto gone_at = ledger_.lives[trace.executors.front()].ended_at.value_or(duration::max());
   const auto known_at = trace.answered_at.value_or(gone_at);

@@ -1,6 +1,7 @@
 // Unit tests for the pure election and lease rules of active-passive groups, with fixed inputs and
 // expected values.
 #include "actors/active_passive/election_rules.hpp"
+#include "actors/active_passive/hook_rules.hpp"
 #include "actors/active_passive/lease_rules.hpp"
 #include "actors/active_passive/promise_merge.hpp"
 #include "actors/active_passive/roles.hpp"
@@ -191,6 +192,41 @@ TEST(Roles, AllowOnlyLegalTransitions) {
   EXPECT_TRUE(is_valid_transition(role::candidate, role::active));
   EXPECT_FALSE(is_valid_transition(role::active, role::candidate));
   EXPECT_FALSE(is_valid_transition(role::ineligible, role::active));
+}
+
+TEST(GiveWayBackoff, DoublesUntilTheNodeHasBeenWellForLong) {
+  give_way_backoff backoff{10s};
+  backoff.record_failure(at(0s));
+  EXPECT_FALSE(backoff.is_backing_off(at(10s)));
+  backoff.record_failure(at(15s));
+  EXPECT_TRUE(backoff.is_backing_off(at(34s)));
+  backoff.record_failure(at(1h));
+  EXPECT_FALSE(backoff.is_backing_off(at(1h + 10s)));
+}
+
+TEST(HookSchedule, RunsOnlyTheHookOfTheLatestRoleAfterTheRunningHook) {
+  hook_schedule schedule{1s, 3s};
+  schedule.on_role_changed({"vip", role::active, {1}, ""});
+  ASSERT_TRUE(schedule.start_next(at(0s)));
+  schedule.on_role_changed({"vip", role::passive, {1}, ""});
+  schedule.on_role_changed({"vip", role::ineligible, {1}, "", obstacle_kind::check});
+  EXPECT_FALSE(schedule.start_next(at(0s)));
+  schedule.on_ended("exit code 1", at(1s));
+  EXPECT_EQ(schedule.last_error(), "") << "the failure of a superseded hook does not matter";
+  EXPECT_EQ(schedule.start_next(at(1s))->kind, hook_kind::fault);
+}
+
+TEST(HookSchedule, RetriesWithABoundedBackoff) {
+  hook_schedule schedule{1s, 3s};
+  schedule.on_role_changed({"vip", role::active, {1}, ""});
+  auto now = at(0s);
+  for (const auto delay : {1s, 2s, 3s, 3s}) {
+    ASSERT_TRUE(schedule.start_next(now));
+    schedule.on_ended("exit code 1", now);
+    schedule.repeat_active("b has run its hook");
+    EXPECT_EQ(schedule.retry_at(), now += delay);
+  }
+  EXPECT_EQ(schedule.state(), workload_state::keeps_failing);
 }
 
 }  // namespace

@@ -160,6 +160,8 @@ class active_actor final : public role_base {
     // Captures by value, because in lease mode the lambda runs after the addresses are released.
     const auto send_handover = [this, successor](bool already_released) {
       const auto next_epoch = view().highest_epoch.next();
+      if (group().fence)
+        view().unconfirmed_handover = {successor, next_epoch, !has_local_fault(), now()};
       send_to<message::Handover>(successor, next_epoch, [&](message::Handover::Builder handover) {
         handover.setReleased(already_released);
         handover.setGraceful(!has_local_fault());
@@ -342,7 +344,7 @@ class active_actor final : public role_base {
       if (group().on_acquire && now() < held_until_) group().on_acquire(released);
       if (is_ending()) return;
       if (released) return view().acquire_error.clear();
-      if (now() < held_until_ && view().local.link_error.empty()) {
+      if (now() < held_until_ && view().local.link_error.empty() && group().reports_obstacles) {
         view().acquire_error = released.error().text;
         view().backoff.record_failure(now());
       }

@@ -88,6 +88,7 @@ class candidate_actor final : public role_base {
     std::erase_if(unaccounted_,
                   [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
     if (unaccounted_.empty()) return become_active();
+    if (view().is_fencing) return;
     for (const auto each : unaccounted_)
       if (will_not_consent(each)) return fence(each);
   }
@@ -104,24 +105,23 @@ class candidate_actor final : public role_base {
     fencing_ = true;
     const auto name = node().name_of(victim);
     log_event(node().name + " is fencing " + name + ", epoch " + to_string(epoch()));
-    group().fence(
-        {group().name, name, epoch(), transition_reason()}, handle(),
-        [this, victim, name, began_at = now()](bool succeeded, const std::string& reason) {
-          if (is_ending()) return;
-          if (succeeded) return on_fenced(victim, began_at);
-          abandon_candidacy(view().fence_error = "fencing " + name + " failed: " + reason);
-        });
+    view().is_fencing = true;
+    group().fence({group().name, name, epoch(), transition_reason()}, supervisor(),
+                  [receiver = supervisor(), name,
+                   outcome = fence_ended{victim, view().peers[victim].nonce, now(), {}}](
+                      bool succeeded, const std::string& reason) mutable {
+                    if (!succeeded) outcome.error = "fencing " + name + " failed: " + reason;
+                    post(receiver, outcome);
+                  });
   }
 
-  void on_fenced(node_id victim, time_point began_at) {
-    fencing_ = false;
+  void on_fence_ended(const fence_ended& outcome) override {
     progress_at_ = now();
-    view().fence_error.clear();
-    std::erase(unaccounted_, victim);
-    auto& peer = view().peers[victim];
-    peer.is_hook_pending = false;
-    // A victim that was heard meanwhile may be running again.
-    if (peer.last_contact < began_at) peer.stopped_at = began_at;
+    // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
+    if (std::exchange(fencing_, false)) {
+      if (!outcome.error.empty()) return abandon_candidacy(outcome.error);
+      std::erase(unaccounted_, outcome.victim);
+    }
     advance();
   }
 
@@ -193,7 +193,7 @@ class candidate_actor final : public role_base {
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
   bool has_started_ = false;  ///< False during the first tick, which runs inside serve_role().
-  bool fencing_ = false;
+  bool fencing_ = false;      ///< True while a fence of this candidacy runs.
 };
 
 }  // namespace

@@ -54,6 +54,14 @@ struct active_period {
   time_point ended_at{};
 };
 
+/// A Handover that this node has sent after releasing the virtual IPs.
+struct sent_handover {
+  node_id successor;
+  understudy::epoch epoch;
+  bool graceful = false;
+  time_point sent_at{};
+};
+
 struct group_tracker {
   std::uint64_t nonce = 0;  ///< A random number that identifies this start of the node.
   time_point started_at{};
@@ -63,6 +71,10 @@ struct group_tracker {
   /// True once the node has heard an active node or all peers since its start, has been active, or
   /// an operator has overruled the wait for that.
   bool has_met_group = false;
+  /// True while a fence runs. The fence may outlast the candidacy that has started it.
+  bool is_fencing = false;
+  /// With fencing, the last Handover, until the successor campaigns or a heartbeat timeout passes.
+  std::optional<sent_handover> unconfirmed_handover;
   /// Why fencing has failed. Cleared once a node is active.
   std::string fence_error;
   /// Why the last attempt to add the virtual IPs has failed, or empty.

@@ -16,7 +16,7 @@ namespace understudy::active_passive {
 
 namespace {
 
-/// Asks the hook runner to fence a node for the candidate `receiver`.
+/// Asks the hook runner to fence a node and to run `callback` in the context of `receiver`.
 struct fence_order {
   fence_request request;
   caf::actor receiver;
@@ -105,6 +105,9 @@ class hook_runner final : public node_actor {
     if (kind == hook_kind::active) ++active_runs_;
     if (!error.empty()) record_failure(kind, error);
     schedule_.on_ended(error, now());
+    if (kind == hook_kind::active &&
+        (error.empty() || schedule_.state() == workload_state::keeps_failing))
+      lasting_error_ = error;
     proceed();
     await_retry();
   }
@@ -119,20 +122,14 @@ class hook_runner final : public node_actor {
     });
   }
 
-  /// Runs one fence at a time. A candidate may give up while its fence runs, and the fences of its
-  /// later attempts must not queue up and stop a node that has long recovered.
   void fence(const fence_order& order) {
-    const auto reply = [order](const std::string& error) {
-      post(order.receiver,
-           task{[callback = order.callback, error] { callback(error.empty(), error); }});
-    };
-    if (std::exchange(is_fencing_, true)) return reply("an earlier fence is still running");
     const auto& request = order.request;
     guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
-                         handle(), [this, reply](const std::string& error) {
-                           is_fencing_ = false;
+                         handle(), [this, order](const std::string& error) {
                            if (!error.empty()) record_failure(hook_kind::fence, error);
-                           reply(error);
+                           post(order.receiver, task{[callback = order.callback, error] {
+                                  callback(error.empty(), error);
+                                }});
                          });
   }
 
@@ -156,9 +153,13 @@ class hook_runner final : public node_actor {
       if (kind == hook_kind::fence) continue;
       node()
           .metrics
-          ->make_gauge("understudy_vip_hook_failing", "1 while a failed hook is being retried",
+          ->make_gauge("understudy_vip_hook_failing",
+                       "1 from the failure of a hook until it succeeds",
                        {{"group", group_name_}, {"hook", to_string(kind)}})
-          .set(is_failing && wanted->kind == kind ? 1 : 0);
+          .set((is_failing && wanted->kind == kind) ||
+                       (kind == hook_kind::active && !lasting_error_.empty())
+                   ? 1
+                   : 0);
     }
     if (!wanted) return;
     const auto hook = "the hook " + to_string(wanted->kind);
@@ -168,6 +169,11 @@ class hook_runner final : public node_actor {
     if (is_failing)
       notices.push_back(
           {text, "repair the hook, which is retried; its output is in the log of " + node().name});
+    if (!lasting_error_.empty() && !(is_failing && wanted->kind == hook_kind::active))
+      notices.push_back({"the hook active kept failing when " + node().name +
+                             " was last active: " + lasting_error_,
+                         "repair the hook; `guard handover` tries it again",
+                         /*is_warning=*/wanted->kind != hook_kind::active});
     node().notices->replace(name(), std::move(notices));
     if (!guard_.hooks.contains(hook_kind::active)) return;
     tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});
@@ -181,7 +187,9 @@ class hook_runner final : public node_actor {
   /// For each check that has a result, the failure or an empty string.
   std::map<std::string, std::string> check_errors_;
   std::uint64_t active_runs_ = 0;  ///< The runs of the hook `active` that have ended.
-  bool is_fencing_ = false;
+  /// The error with which the hook `active` kept failing. Outlasts the role, until that hook
+  /// succeeds.
+  std::string lasting_error_;
 };
 
 /// The probe of the lease file costs one sync, so it is much rarer than a heartbeat: once per

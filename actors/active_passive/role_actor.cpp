@@ -293,6 +293,9 @@ void role_base::follow_startup() {
 }
 
 void role_base::on_takeover_command(const takeover_command& command) {
+  if (advertised_role_ == message::FailoverRole::INELIGIBLE)
+    return log_event(node().name + " refuses to take over: " + view().ineligible_reason());
+  if (advertised_role_ == message::FailoverRole::ACTIVE) return;
   log_event("an operator allows " + node().name + " to take over" +
             (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
   view().has_met_group = true;
@@ -302,6 +305,30 @@ void role_base::on_takeover_command(const takeover_command& command) {
   for (const auto each : current.rivals())
     if (current.is_silent(each)) view().peers[each].stopped_at = now();
   view().fence_error.clear();
+}
+
+void role_base::record_fence(const fence_ended& outcome) {
+  view().is_fencing = false;
+  view().fence_error = outcome.error;
+  // A victim that was heard with a new nonce may have restarted after the fence.
+  if (auto& peer = view().peers[outcome.victim];
+      outcome.error.empty() && peer.nonce == outcome.victim_nonce) {
+    peer.stopped_at = outcome.began_at;
+    peer.is_hook_pending = false;
+  }
+  on_fence_ended(outcome);
+}
+
+/// Without the Handover, the next candidate would have to fence every silent peer.
+void role_base::repeat_handover() {
+  auto& sent = view().unconfirmed_handover;
+  if (!sent || now() - sent->sent_at < timing().heartbeat / 2) return;
+  if (view().highest_epoch >= sent->epoch || now() - sent->sent_at > timing().heartbeat_timeout())
+    return sent.reset();
+  send_to<message::Handover>(sent->successor, sent->epoch, [&](auto handover) {
+    handover.setReleased(true);
+    handover.setGraceful(sent->graceful);
+  });
 }
 
 void role_base::on_conditions(const node_conditions& current) {
@@ -335,6 +362,7 @@ void role_base::tick() {
   on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
   if (is_ending()) return;
   broadcast_heartbeat();
+  repeat_handover();
   report_obstacle();
 }
 
@@ -380,6 +408,7 @@ caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
   return serve(
       std::move(extra_handlers),
       {[this](const node_conditions& current) { on_conditions(current); },
+       [this](const fence_ended& outcome) { record_fence(outcome); },
        [this](const takeover_command& command) { on_takeover_command(command); },
        [this](handover_command) { on_handover_command(); },
        [this](const address_notification& notice) { on_address_event(notice.event); },

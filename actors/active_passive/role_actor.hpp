@@ -37,6 +37,14 @@ struct role_args {
   understudy::active_passive::role_handoff handoff;
 };
 
+/// The outcome of a fence, which reaches whatever role the node has by then.
+struct fence_ended {
+  node_id victim;
+  std::uint64_t victim_nonce = 0;  ///< The victim's last known start when the fence began.
+  time_point began_at{};
+  std::string error;  ///< Empty after a success.
+};
+
 class role_base : public supervised_role {
  public:
   role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role);
@@ -54,6 +62,8 @@ class role_base : public supervised_role {
   virtual void on_address_event(const vip_event&) {}
   /// Runs when the hook `active` of `peer` may have ended since the previous heartbeat.
   virtual void on_peer_ran_hook(node_id /*peer*/) {}
+  /// Runs after the outcome of a fence has been recorded in the view.
+  virtual void on_fence_ended(const fence_ended&) {}
 
   group_tracker& view() { return *view_; }
   const understudy::active_passive::group& group() const { return *group_; }
@@ -141,6 +151,8 @@ class role_base : public supervised_role {
   void on_takeover_command(const takeover_command& command);
   void on_conditions(const node_conditions& current);
   void report_obstacle();
+  void record_fence(const fence_ended& outcome);
+  void repeat_handover();
   void on_late_message(const local_message& msg) override;
   void tick();
   void on_connection_refused(node_id node);

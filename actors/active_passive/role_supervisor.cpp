@@ -150,7 +150,16 @@ void role_supervisor::load_lease_file() {
       [disk = node().ports.disk, directory = group_->directory] {
         return load_lease_record(*disk, directory);
       },
-      [this](const result<lease_record>& record) { on_lease_file_loaded(record); });
+      [this](const result<lease_record>& record) {
+        if (!granter_) on_lease_file_loaded(record);
+      });
+  if (!group_->reports_obstacles) return;
+  after(group_->timing.write_time_max, [this] {
+    if (granter_) return;
+    constexpr auto error = "the disk does not respond";
+    if (group_->safety == safety::lease) return report_.set_disk_error(error);
+    on_lease_file_loaded(failure{errc::io_failed, error});
+  });
 }
 
 void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {

@@ -21,6 +21,7 @@ std::string_view cause_label(obstacle_kind kind) {
     case obstacle_kind::unheard_peer: return "unheard_peer";
     case obstacle_kind::fence: return "fence";
     case obstacle_kind::address: return "address";
+    case obstacle_kind::workload: return "backoff";
     case obstacle_kind::majority: return "majority";
     default: return {};
   }
@@ -89,7 +90,7 @@ void standby_report::update_metrics() {
                   "1 when this node is not active and could take over", labels)
       .set(is_active || role_ == role::ineligible || obstacle_ ? 0 : 1);
   for (const auto* cause : {"starting", "maintenance", "link", "check", "conflict", "address",
-                            "unheard_peer", "fence", "majority"})
+                            "backoff", "unheard_peer", "fence", "majority"})
     registry
         .make_gauge("understudy_vip_standby_blocked",
                     "1 while this cause keeps the node from taking over",

@@ -109,6 +109,10 @@ obstacle takeover_rules::standby_obstacle() const {
   if (!view_.acquire_error.empty() && group_.selector_name.empty())
     return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
             "repair the interface, and restart the node"};
+  if (view_.backoff.is_backing_off(now_) && group_.selector_name.empty() &&
+      view_.fence_error.empty())
+    return {obstacle_kind::workload, "the node backs off, because its last takeover has failed",
+            "read the log of " + name_of(self_) + ", and repair its hook active"};
   if (view_.fence_error.empty()) return {};
   return {obstacle_kind::fence, view_.fence_error,
           "repair the hook fence; if the silent nodes are certainly down, run `guard takeover "
@@ -117,7 +121,8 @@ obstacle takeover_rules::standby_obstacle() const {
 }
 
 bool takeover_rules::is_reluctant() const {
-  if (view_.backoff.is_backing_off(now_) || lease_obstacle({})) return true;
+  if (view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty() || lease_obstacle({}))
+    return true;
   // The active node accounts for itself in a handover. After its failure, any successor must fence.
   const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());
   return !active.is_none() && std::ranges::any_of(unaccounted_rivals(true), [&](node_id each) {

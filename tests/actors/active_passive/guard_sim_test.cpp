@@ -100,6 +100,38 @@ TEST(GuardStart, RestartsAndHandoversFenceNobody) {
   EXPECT_THAT(group.fenced(), IsEmpty());
 }
 
+TEST(GuardFence, CountsAlthoughItsCandidacyHasEnded) {
+  for_each_seed(1, 10, [](std::uint64_t seed) {
+    sim_guard group{{.seed = seed, .has_fence = true}};
+    ASSERT_TRUE(group.serves("a"));
+    group["b"].hook_time_max = 900ms;
+    group.sim().network().isolate_for({"a"}, 80ms);
+    EXPECT_TRUE(group.serves("b"));
+    EXPECT_THAT(group.fenced(), ElementsAre("a"));
+  });
+}
+
+TEST(GuardFence, IsNotNeededAfterALostHandover) {
+  sim_guard group{{.nodes = three_guards, .seed = test_seed(), .has_fence = true}};
+  ASSERT_TRUE(group.serves("a"));
+  group.power_off("c");
+  group.sim().run_for(1s);
+  group.sim().network().cut_for("a", "b", 10ms);
+  group.send("a", active_passive::handover_command{});
+  EXPECT_TRUE(group.serves("b"));
+  EXPECT_THAT(group.fenced(), IsEmpty());
+}
+
+TEST(GuardStart, IneligibleNodeRefusesTheOperatorsWord) {
+  sim_guard group{{.seed = test_seed(), .has_fence = true, .auto_start = false}};
+  group["a"].check = conduct::fails;
+  group.boot("a");
+  group.sim().run_for(1s);
+  group.overrule("a", true);
+  group["a"].check = conduct::works;
+  EXPECT_FALSE(group.serves("a"));
+}
+
 TEST(GuardStart, ListensUntilItHearsTheActiveNodeOrTheTimeHasPassed) {
   sim_guard group{{.seed = test_seed()}};
   ASSERT_TRUE(group.serves("a", 1s)) << "nodes that hear each other do not wait";
@@ -164,6 +196,13 @@ TEST(GuardDisk, UnreadableLeaseFileDoesNotMatterWithoutALease) {
   EXPECT_TRUE(group.serves("b", 1s));
 }
 
+TEST(GuardDisk, HungDiskDoesNotPreventAStartWithoutALease) {
+  sim_guard group{{.seed = test_seed(), .auto_start = false}};
+  group.sim().node("a").disk().hang();
+  group.boot("a");
+  EXPECT_TRUE(group.serves("a", 15s));
+}
+
 TEST(GuardDisk, StandbyIsNotReadyWhileTheWitnessCannotWrite) {
   sim_guard group{with_witness()};
   ASSERT_TRUE(group.serves("a"));
@@ -208,6 +247,8 @@ TEST(GuardStatus, NodeThatFailedToAddTheAddressIsNoStandby) {
   group.tracker().set_acquire_fails("a", true);
   ASSERT_TRUE(group.serves("b"));
   EXPECT_THAT(group.status().findings.front().reason, HasSubstr("a: the last takeover failed"));
+  group.sim().run_for(10s);
+  EXPECT_EQ(group["a"].activations, 1u) << "a must not preempt";
 }
 
 TEST(GuardHooks, FollowStartsAndStops) {
@@ -235,6 +276,19 @@ TEST(GuardHooks, OnlyNodeStaysActiveAndRetries) {
   group["a"].hooks.clear();
   EXPECT_TRUE(group.serves("a", 3s));
   EXPECT_EQ(group["a"].activations, 1u);
+}
+
+TEST(GuardHooks, NodeThatHasGivenWayIsReportedUntilItsHookSucceeds) {
+  sim_guard group{{.seed = test_seed()}};
+  group["a"].hooks[hook_kind::active] = conduct::fails;
+  ASSERT_TRUE(group.serves("b", 5s, 50ms));
+  EXPECT_THAT(group.status().ready, ElementsAre("b"));
+  group.sim().run_for(5s);
+  EXPECT_THAT(group.status().text(), HasSubstr("kept failing when a was last active"));
+  group["a"].hooks.clear();
+  group.send("b", active_passive::handover_command{});
+  ASSERT_TRUE(group.serves("a"));
+  EXPECT_EQ(group.status().findings.size(), 1u);
 }
 
 TEST(GuardHooks, FailingNodesGiveWayEverMoreRarelyAndFenceNobody) {

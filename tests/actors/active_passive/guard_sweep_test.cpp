@@ -45,7 +45,8 @@ class guard_trial {
   void run() {
     run_passing_faults();
     settle_with_lasting_faults();
-    check_hooks_and_verdict();
+    check_route_and_fences();
+    watch_failing_hooks();
     check_standby();
     heal_and_check_route();
   }
@@ -153,7 +154,13 @@ class guard_trial {
     group_[node].hooks[hook_kind::fence] = some_conduct();
   }
   void hand_over(const std::string& node) { group_.send(node, active_passive::handover_command{}); }
-  void overrule(const std::string& node) { group_.overrule(node); }
+  /// The operator vouches for the other nodes only if they are really down.
+  void overrule(const std::string& node) {
+    const bool is_alone = std::ranges::all_of(nodes(), [&](const auto& other) {
+      return other == node || (!sim().node(other).running() && !group_[other].may_be_active);
+    });
+    group_.overrule(node, is_alone && group_.options().has_fence && random().bernoulli(0.5));
+  }
 
   void run_passing_faults() {
     std::vector<injector> kinds{&guard_trial::lose_power};
@@ -221,7 +228,7 @@ class guard_trial {
     }
   }
 
-  void check_hooks_and_verdict() {
+  void check_route_and_fences() {
     const auto fences = group_.fenced().size();
     const auto could_serve = [this](const std::string& node) {
       return is_eligible(node) && group_[node].hooks[hook_kind::active] == conduct::works;
@@ -239,12 +246,30 @@ class guard_trial {
       fail("no node is active, although only its hook fails");
     }
     if (group_.fenced().size() != fences) fail("a node was fenced, although all nodes are linked");
-    const auto seen = group_.status();
+  }
+
+  /// Watches the lasting faults for a while. Giving way must neither leave the group without an
+  /// active node nor flap.
+  void watch_failing_hooks() {
+    constexpr auto length = 4s;
+    const auto from = sim().now();
+    const bool was_active = !group_.active().empty();
+    std::map<std::string, std::size_t> before;
+    for (const auto& node : nodes()) before[node] = group_[node].activations;
+    while (sim().now() < from + length) {
+      sim().run_for(random().between(100ms, 700ms));
+      const auto seen = group_.status();
+      for (const auto& node : nodes())
+        if (const auto& host = group_[node];
+            host.current.has_last_hook_failed && seen.level() == health_level::healthy &&
+            host.may_be_active == (host.current.last_hook == hook_kind::active))
+          fail("a hook fails on " + node + ", but the verdict is healthy");
+    }
+    // The backoffs of 0.5, 1 and 2 s fit into that time. A node also stands in while it backs off.
     for (const auto& node : nodes())
-      if (const auto& process = group_[node].current; process.has_last_hook_failed &&
-                                                      !process.is_hook_running &&
-                                                      seen.level() == health_level::healthy)
-        fail("a hook fails on " + node + ", but the verdict is healthy");
+      if (group_[node].activations - before[node] > 5) fail(node + " flaps");
+    if (was_active && !has_slow_disk() && group_.tracker().longest_gap(from, sim().now()) > 300ms)
+      fail("a node gave way, but no node took over");
   }
 
   void check_standby() {
@@ -263,9 +288,9 @@ class guard_trial {
     if (ready_gauge == 0) fail("a standby is ready, but the metric denies that");
     group_.power_off(active);
     const auto has_moved = [&] { return !group_.active().empty() && group_.active() != active; };
-    // The limit is below the timeout of a hook, for which the takeover must not wait.
-    const auto fence_time = group_.options().has_fence ? 2s : 0s;
-    if (!sim().run_until(has_moved, uses_lease() && has_slow_disk() ? 60s : 900ms + fence_time))
+    // Unless a disk is slow, the limit is below the timeout of a hook, for which nothing may wait.
+    for (const auto& node : nodes()) group_[node].hook_time_max = 5ms;
+    if (!sim().run_until(has_moved, uses_lease() && has_slow_disk() ? 60s : 900ms))
       fail(seen.ready.front() + " was ready, but has not taken over");
   }
 

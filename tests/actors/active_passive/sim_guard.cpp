@@ -194,6 +194,8 @@ void sim_guard::check_hook(const std::string& node, const hook_call& call) {
     if (call.victim == options_.witness) violation_ = node + " fences the witness";
     return;
   }
+  if (std::exchange(host.current.last_hook, call.kind) != call.kind)
+    host.current.has_last_hook_failed = false;
   host.hook_log += (host.hook_log.empty() ? "" : " ") + to_string(call.kind);
   if (!host.current.has_check_result) violation_ = node + " runs a hook before its first check";
   if (call.kind == hook_kind::fault && !host.current.had_fault)

@@ -53,6 +53,7 @@ class sim_guard {
     bool had_fault = false;
     bool is_overruled = false;
     bool is_hook_running = false;
+    active_passive::hook_kind last_hook = {};
     bool has_last_hook_failed = false;
   };
 

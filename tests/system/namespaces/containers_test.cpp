@@ -278,7 +278,7 @@ TEST_F(Containers, GuardWaitsForItsPeersNameAndFollowsItsIpAddress) {
 
   set_hosts("10.77.0.1 a.kv.test\n10.77.0.3 b.kv.test\n");
   start("b", "c", "guard run --node b");
-  EXPECT_TRUE(prints("b", "guard status | grep -c ' passive .* a$'", "1"));
+  EXPECT_TRUE(prints("b", "guard status | grep -c ' passive .* a  *ready'", "1"));
   EXPECT_EQ(stop("a", SIGTERM), 0);
   EXPECT_EQ(manager.next(), "STOPPING=1");
   EXPECT_TRUE(eventually([this] { return pods->has_address("c", "10.77.0.100"); }));

@@ -218,7 +218,7 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
       replication_(options.replication),
       priorities_(options.priorities) {
   operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
-  if (!service_.empty() && replication_ != replication_pattern::none)
+  if (!service_.empty())
     for (std::uint32_t i = 0; i < partitions_.count; ++i)
       groups_.push_back(group_name(service_, {i, partitions_.count}));
   sim_.add_check("application", [this] { return failures_->take_violation(); });
@@ -508,7 +508,8 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   if (has_metadata_group() && !wait_for_moves(3 * limit))
     sim_.fail("all faults are healed, but " + operator_->describe_pending_work());
   const auto deadline = now() + limit;
-  if (!wait_for_leader(limit)) sim_.fail("all faults are healed, but there is no leader");
+  if (replication_ != replication_pattern::none && !wait_for_leader(limit))
+    sim_.fail("all faults are healed, but there is no leader");
   await_actors(deadline);
   await_agreement(deadline);
   if (describe_pending_messages().empty()) return;
@@ -541,6 +542,7 @@ void simulated_cluster::await_actors(duration deadline) {
 }
 
 void simulated_cluster::await_agreement(duration deadline) {
+  if (replication_ == replication_pattern::none) return;
   // Under load, the replicas of a partition agree only briefly, and at different times for each
   // partition. Each partition therefore has to agree only once.
   std::vector<std::uint32_t> pending;

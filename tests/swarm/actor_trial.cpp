@@ -266,8 +266,8 @@ std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chor
             ? may_be_received
             : sent.result.state()->result().reason == message::Reason::OVERLOADED;
     // A waiting call gives up in the last tenth of its time, so that it can still be rejected.
-    const auto patience = (sent.deadline - sent.sent_at) * 9 / 10 - slack();
-    return ended_at - sent.sent_at < patience && !is_explained
+    const auto shortest_wait = (sent.deadline - sent.sent_at) * 9 / 10 - slack();
+    return ended_at - sent.sent_at < shortest_wait && !is_explained
                ? "a call does not wait for the next instance"
                : "";
   }

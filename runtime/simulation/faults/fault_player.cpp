@@ -187,7 +187,6 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
     case fault_kind::slow_handlers:
       delay_handlers(target, amount_as_delay(f));
       return [&target] { delay_handlers(target, {}); };
-    case fault_kind::flip_bits: excuse_next_start(sim, target); [[fallthrough]];
     default: return inject_disk_fault(target.disk(), f);
   }
 }

@@ -253,8 +253,10 @@ result<std::size_t> disk_image::read(stored_file& f, std::uint64_t offset,
     return failure{errc::io_failed, "read: input/output error (simulated)"};
   }
   const auto count = f.current.read(offset, buffer);
-  if (count > 0 && random_.bernoulli(flip_bits_))
+  if (count > 0 && random_.bernoulli(flip_bits_)) {
+    ++stats_.errors;
     buffer[random_.between(0, count - 1)] ^= std::byte{1} << random_.between(0, 7);
+  }
   return count;
 }
 

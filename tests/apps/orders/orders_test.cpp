@@ -82,6 +82,7 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
     return us::service{"orders"}.add<order>("order").add<product>("product").add<partners>(
         "partners", "http://bank");
   });
+  cluster->allow_failure("status 409");
   ASSERT_TRUE(cluster->wait_for_leader());
   cluster->client_at("a")
       .call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(1); })

@@ -97,7 +97,8 @@ class candidate_actor final : public role_base {
   bool will_not_consent(node_id id) {
     const auto& peer = view().peers[id];
     const bool has_died = peer.left_at && peer.role == message::FailoverRole::ACTIVE;
-    if (!handoff().handed_over && (has_died || takeover().is_silent(id))) return true;
+    if (!handoff().handed_over && (has_died || takeover().is_silent(id)))
+      return now() - started_at_ >= takeover().fence_delay(id, priority());
     return now() - std::max(started_at_, rival_campaigned_at_) >= timing().heartbeat_timeout() * 2;
   }
 

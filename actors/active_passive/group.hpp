@@ -49,7 +49,7 @@ struct group_timing {
   duration disk_probe_interval{0};
   /// A write of the lease file that takes longer counts as failing.
   duration write_time_max = std::chrono::seconds{10};
-  /// How long the hook `active` may run on any node. 0 if the group has no such hook.
+  /// How long a hook may run on any node. 0 if the group has no hooks.
   duration hook_timeout{0};
 
   duration heartbeat_timeout() const { return heartbeat * missed_heartbeats; }

@@ -201,7 +201,7 @@ group with_hook_runner(group settings, const hooks_and_checks& guard, const caf:
   settings.listener = runner;
   settings.reports_obstacles = true;
   settings.timing.disk_probe_interval = settings.timing.heartbeat * heartbeats_per_disk_probe;
-  if (guard.hooks.contains(hook_kind::active)) settings.timing.hook_timeout = guard.hook_timeout;
+  if (!guard.hooks.empty()) settings.timing.hook_timeout = guard.hook_timeout;
   if (!guard.checks.empty()) settings.pending_checks = "the checks have no result yet";
   if (guard.hooks.contains(hook_kind::fence))
     settings.fence = [runner](const fence_request& request, caf::actor receiver,

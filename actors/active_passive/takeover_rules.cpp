@@ -141,4 +141,24 @@ std::vector<node_id> takeover_rules::unaccounted_rivals(bool is_handover) const 
   return found;
 }
 
+duration takeover_rules::fence_delay(node_id victim, unsigned priority) const {
+  const auto& peer = state_of(victim);
+  if (group_.safety == safety::lease || peer.role == message::FailoverRole::ACTIVE ||
+      !peer.last_contact)
+    return {};
+  const auto fence_time = group_.timing.hook_timeout;
+  // The victim may take this node for active, and then fences at once. Otherwise it waits at most
+  // for one fence.
+  if (view_.previous.node == self_) return fence_time * 2;
+  const auto by_rank =
+      fence_time * static_cast<int>(rank({priority, self_}, {{peer.priority, victim}}));
+  // A node that has lost the active node and the victim together is probably the one that is cut
+  // off. The victim needs time to fence the active node, to wait by rank, and to fence this node.
+  const auto& active = state_of(view_.previous.node);
+  const bool is_cut_off =
+      active.role == message::FailoverRole::ACTIVE &&
+      active.last_contact < *peer.last_contact + group_.timing.heartbeat * 3 / 2;
+  return by_rank + fence_time * (is_cut_off ? 3 : 0);
+}
+
 }  // namespace understudy::active_passive::rules

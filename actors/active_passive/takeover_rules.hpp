@@ -21,7 +21,11 @@
 /// each other off forever. So node a must first have met the group (group_tracker::has_met_group),
 /// or belong to a majority that knows no active node, which a lease proves too.
 ///
-/// Source: the startup fencing of Pacemaker, and `wait_for_all` of Corosync.
+/// **Two nodes must not fence each other at once.** Without a lease, both sides of a partition may
+/// campaign, for example after a reboot of the switch. The side that is less likely to be of use
+/// therefore waits until the other's fence would have ended. Fencing an active node never waits.
+///
+/// Source: the fence delay and the startup fencing of Pacemaker, and `wait_for_all` of Corosync.
 
 #include "actors/active_passive/group_tracker.hpp"
 #include "runtime/cluster/cluster_view.hpp"
@@ -51,6 +55,9 @@ class takeover_rules {
   bool is_reluctant() const;
   /// Returns the rivals that a new candidate must fence unless they consent. Empty without fencing.
   std::vector<node_id> unaccounted_rivals(bool is_handover) const;
+  /// Returns how long a candidate without a lease waits before it fences the silent `victim`, which
+  /// may be about to fence the candidate. `priority` is the candidate's.
+  duration fence_delay(node_id victim, unsigned priority) const;
   /// Returns true if no heartbeat of `peer` has arrived for one heartbeat timeout.
   bool is_silent(node_id peer) const;
 

@@ -1,8 +1,7 @@
 #include "apps/guard/hook_commands.hpp"
 
-#include "runtime/live/probes/live_command.hpp"
-
 #include <memory>
+#include <sys/wait.h>
 #include <utility>
 
 namespace guard {
@@ -54,7 +53,12 @@ void hook_commands::run(const hook_call& call, caf::actor receiver, callback on_
   // Fencing has a lane of its own, so that a slow hook cannot delay it.
   executor_.run(
       is_fence ? understudy::lane::bulk : understudy::lane::log,
-      [command = std::move(command), result] { *result = understudy::run_command(command); },
+      [command = std::move(command), result, &last = is_fence ? last_fence_ : last_hook_] {
+        // While a hook cannot be killed, every further run fails, so that no processes pile up.
+        if (last.survivor < 0 || ::waitpid(last.survivor, nullptr, WNOHANG) != 0)
+          last = understudy::run_command(command);
+        *result = last;
+      },
       std::move(receiver), understudy::task{[result, on_done = std::move(on_done)] {
         on_done(result->succeeded ? "" : result->reason);
       }});

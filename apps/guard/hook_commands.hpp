@@ -4,6 +4,7 @@
 #include "actors/active_passive/hook_runner.hpp"
 #include "apps/guard/guard_config.hpp"
 #include "runtime/live/live_executor.hpp"
+#include "runtime/live/probes/live_command.hpp"
 
 #include <set>
 #include <string>
@@ -28,6 +29,9 @@ class hook_commands final : public understudy::active_passive::hook_executor {
   hook_settings hooks_;
   std::string node_;
   std::string addresses_;  ///< The virtual IPs, separated by spaces.
+  /// The last results of the fence and of the other hooks. Each is used only by its lane's thread.
+  understudy::command_result last_fence_;
+  understudy::command_result last_hook_;
   /// Separate from the node's executor, so that no hook delays a write of the lease file.
   understudy::live_executor executor_;
 };

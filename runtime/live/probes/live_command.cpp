@@ -67,10 +67,15 @@ command_result run_command(const command_line& line) {
   const auto program = start(line.arguments, line.environment, !is_stderr_writable());
   if (!program.error.empty()) return {false, program.error};
   pollfd watched{program.pidfd.get(), POLLIN, 0};
-  const auto ready = retry_interrupted(
-      [&] { return ::poll(&watched, 1, static_cast<int>(line.timeout.count())); });
-  const bool timed_out = ready == 0;
+  const auto outlasts = [&](std::chrono::milliseconds time) {
+    return retry_interrupted([&] { return ::poll(&watched, 1, static_cast<int>(time.count())); }) ==
+           0;
+  };
+  const bool timed_out = outlasts(line.timeout);
   if (timed_out) ::kill(-program.pid, SIGKILL);
+  if (timed_out && outlasts(std::chrono::seconds{1}))
+    return {false, "process " + std::to_string(program.pid) + " hangs, and cannot be killed",
+            program.pid};
   int status = 0;
   retry_interrupted([&] { return ::waitpid(program.pid, &status, 0); });
   if (timed_out) return {false, "killed after " + std::to_string(line.timeout.count()) + " ms"};

@@ -22,10 +22,14 @@ struct command_result {
   bool succeeded = false;
   /// The cause of a failure, such as "exit code 1", "signal 15" or "killed after 5000 ms".
   std::string reason;
+  /// The process id of a program that has survived the kill, or -1. The caller must call waitpid().
+  pid_t survivor = -1;
 };
 
 /// Runs a program and blocks until the program exits. Kills the program's whole process group after
-/// the timeout. The program's output goes to the stderr of this process.
+/// the timeout, and gives up if the program still runs a second later, as it may if it belongs to
+/// another user or waits for a dead file server. The program's output goes to the stderr of this
+/// process.
 command_result run_command(const command_line& line);
 
 struct started_command {

@@ -111,6 +111,37 @@ TEST(GuardFence, CountsAlthoughItsCandidacyHasEnded) {
   });
 }
 
+// The switch reboots, and then blocks its ports for longer than the nodes listen.
+TEST(GuardFence, TwoNodesDoNotFenceEachOther) {
+  for_each_seed(1, 6, [](std::uint64_t seed) {
+    sim_guard group{{.seed = seed, .has_fence = true}};
+    ASSERT_TRUE(group.serves("a"));
+    if (seed % 2 == 0) group.send("a", active_passive::handover_command{});
+    group.sim().run_for(1s);
+    if (seed % 3 != 0) group.sim().network().isolate({"a"});
+    for (const bool is_up : {false, true}) {
+      for (const auto* node : {"a", "b"}) {
+        group[node].current.had_fault = true;
+        group[node].hook_time_max = 900ms;
+        group.tracker().set_link_up(node, is_up);
+      }
+      group.sim().run_for(1s);
+      group.sim().network().isolate({"a"});
+    }
+    EXPECT_TRUE(group.serves());
+    EXPECT_THAT(group.fenced(), testing::SizeIs(1));
+  });
+}
+
+TEST(GuardFence, IsolatedStandbyLosesAgainstTheOtherStandby) {
+  for (const std::string isolated : {"b", "c"}) {
+    sim_guard group{{.nodes = three_guards, .seed = test_seed(), .has_fence = true}};
+    ASSERT_TRUE(group.serves("a"));
+    group.sim().network().isolate({isolated});
+    EXPECT_TRUE(group.serves(isolated == "b" ? "c" : "b"));
+  }
+}
+
 TEST(GuardFence, IsNotNeededAfterALostHandover) {
   sim_guard group{{.nodes = three_guards, .seed = test_seed(), .has_fence = true}};
   ASSERT_TRUE(group.serves("a"));

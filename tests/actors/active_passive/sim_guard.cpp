@@ -15,7 +15,8 @@ using namespace std::chrono_literals;
 using active_passive::hook_call;
 using active_passive::hook_kind;
 
-/// Runs the check and the hooks of one process. A hook ends with its process, as under systemd.
+/// Runs the check and the hooks of one process. A hook ends with its process, as under systemd,
+/// but a power switch obeys a command that it has received.
 class sim_guard::machine_ports final : public prober, public active_passive::hook_executor {
  public:
   machine_ports(sim_guard& owner, const node_ptr& node)
@@ -44,7 +45,8 @@ class sim_guard::machine_ports final : public prober, public active_passive::hoo
     if (outcome == conduct::works)
       owner_.sim_.after(owner_.sim_.random().between(0ms, length * 9 / 10),
                         [&owner = owner_, &process, start = process.start_count(), call] {
-                          if (process.running() && process.start_count() == start)
+                          if (call.kind == hook_kind::fence ||
+                              (process.running() && process.start_count() == start))
                             owner.take_effect(process.name(), call);
                         });
     clock_->after(length, std::move(receiver), task{[&host, call, outcome, on_done] {

@@ -2,7 +2,6 @@
 
 #include "actors/active_passive/address_fitness.hpp"
 #include "actors/active_passive/role_supervisor.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -109,8 +108,9 @@ class leader_watcher final : public node_actor {
     auto nodes = row == nullptr ? std::vector<node_id>{} : row->replicas;
     std::erase_if(nodes, [&, is_raft = has_single_leader()](node_id each) {
       const auto* known = cluster->find(each);
+      const auto priority = cluster->priorities.find(each);
       return known == nullptr || known->is_witness ||
-             (is_raft && raft::rules::priority_of(each, cluster->priorities) == 0);
+             (is_raft && priority != cluster->priorities.end() && priority->second == 0);
     });
     return nodes;
   }

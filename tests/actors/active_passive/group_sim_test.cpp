@@ -202,6 +202,17 @@ TEST(ActivePassive, PassiveFencesFormerActiveBeforeTakeover) {
   EXPECT_GT(fence_requests->back().epoch, understudy::epoch{1});
 }
 
+// A service without a lease may select a node that has not heard the holder of the address yet.
+TEST(ActivePassive, SelectedNodeListensAfterItsStart) {
+  sim_group group{
+      {.seed = test_seed(), .selector_name = "the test", .timing = {.startup_listen = 2s}}};
+  group.sim().network().split({"a"}, {"b"});
+  group.sim().run_for(10ms);
+  group.send("a", active_passive::selection_changed{{true, "it is chosen"}});
+  EXPECT_FALSE(group.held_by("a", 1900ms));
+  EXPECT_TRUE(group.held_by("a", 300ms));
+}
+
 TEST(ActivePassive, NextNodeByPriorityTakesOver) {
   sim_group group{{.nodes = {"a", "b", "c"},
                    .seed = test_seed(),

@@ -36,6 +36,15 @@ const std::string passive = "failover = \"active-passive\"\n";
 const std::string addresses = "addresses = [\"10.0.0.5/24\", \"fd00::5/64\"]\n";
 const std::string interface = "interface = \"eth0\"\n";
 
+TEST(AddressConfig, HasAListeningTimeOnlyWithoutALease) {
+  const auto keys = passive + addresses + interface + "startup_listen_ms = 3000\n";
+  const auto config = read(config_with(keys + "safety = \"heartbeat\"\n"));
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_EQ((*config).find_service("kv")->addresses->startup_listen, milliseconds{3000});
+  EXPECT_NE(error_of(config_with(keys)).find("startup_listen_ms: has no effect"),
+            std::string::npos);
+}
+
 TEST(AddressConfig, UsesLeaseByDefaultWithAnyNodeCount) {
   const auto three = read(config_with(passive + addresses + interface));
   ASSERT_TRUE(three) << three.error().text;

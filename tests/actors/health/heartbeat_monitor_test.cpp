@@ -114,7 +114,7 @@ TEST_F(HeartbeatMonitor, FollowsTheClusterView) {
   kill_actor(watcher);
 }
 
-TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsANewMember) {
+TEST_F(HeartbeatMonitor, ReportsAReplacementUnderTheSameNameAsAnotherMember) {
   const auto host = watch();
   std::vector<std::string> of_b;
   const node_watcher watcher{*a.node, host, [&](const std::string& name, node_change change) {

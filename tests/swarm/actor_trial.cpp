@@ -210,7 +210,9 @@ std::string actor_trial::find_needless_move(std::size_t last_index, const actor_
   const auto stable_since =
       next.started_at - 10 * cluster_.config().timing.election_timeout_min / 4;
   const auto* bystander = running("clerk", next.node);
-  if (disturbances_[next.node].paused_until > stable_since ||
+  // A request for a handover may be on its way when both nodes are paused.
+  if ((disturbances_[next.node].paused_until > stable_since &&
+       disturbances_[last.node].paused_until <= stable_since) ||
       (bystander != nullptr && bystander->started_at > stable_since))
     return "a running singleton moves to a node that has not been stable";
   return is_calm_ && count_recent_failures(next.node, last_index,

@@ -214,6 +214,12 @@ caf::actor deployment::boot(caf::actor_system& system, const node_ptr& node) {
       host.start();
     });
   };
+  // The simulator ends the actors of a killed process one by one, and they then give up their
+  // calls.
+  if (application.on_span)
+    application.on_span = [&host, own = node.get(), hook = application.on_span](const span& ended) {
+      if (host.context().get() == own) hook(ended);
+    };
   if (listed.find_service("shop"))
     application.on_commit = [this](const commit_event& event) { messages_.observe(event); };
   return make_program(

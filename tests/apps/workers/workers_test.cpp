@@ -97,6 +97,9 @@ TEST(Workers, NeverLoseOrDoubleAJobUnderFaults) {
     cluster.advance(3s);  // The last fault can still cost the dispatcher its lease.
     totals.push_back(cluster.client_at("b").call<CountPrimes>(pool, below(1000), {.timeout = 30s}));
     EXPECT_TRUE(totals.back().wait().done()) << totals.back().error_message();
+    // A request is dropped without a reply if the dispatcher forgets one of its jobs.
+    for (const auto& each : totals)
+      EXPECT_EQ(each.error_message().find("dropped"), std::string::npos) << each.error_message();
     std::erase_if(totals, [](const auto& each) { return !each.done(); });
     for (const auto& each : totals) EXPECT_EQ(each.reply().getCount(), 168u);
     done += totals.size() - 1;

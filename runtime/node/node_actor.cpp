@@ -21,7 +21,7 @@ caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
     text = e.what();
   } catch (...) {  // Keep the default text.
   }
-  node_->ports.log->write(severity::error, "actor_failed", {{"reason", text}});
+  node_->ports.log->write(severity::error, "actor_failed", {{"actor", name()}, {"reason", text}});
   return caf::make_error(caf::sec::runtime_error, std::move(text));
 }
 

@@ -65,6 +65,16 @@ TEST(Jobs, FailTheirActorByAnException) {
   EXPECT_THAT([&] { lone.it.advance(1s); }, ThrowsMessage<us::actor_failure>(HasSubstr("stoi")));
 }
 
+TEST(Jobs, ThatThrowAreLoggedWithTheirActor) {
+  puppet_cluster puppets;
+  puppets.cluster.allow_failure("stoi");
+  puppets.run([](puppet& self) { ASSERT_TRUE(self.run_job([] { std::stoi("x"); }, [] {})); });
+  puppets.cluster.advance(1s);
+  EXPECT_THAT(puppets.cluster.world().timeline().text(),
+              HasSubstr("actor_failed actor=puppet reason=stoi"));
+  EXPECT_TRUE(puppets.run([](puppet&) {}).done());
+}
+
 /// Records what becomes of five jobs that last for ever, of which two run.
 struct endless_jobs {
   script start() {

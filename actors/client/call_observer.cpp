@@ -56,7 +56,8 @@ std::optional<observed_call> observe_call(const node_context& node, const std::s
     if (own) {
       auto made = make_call_span(node, service, request, own, parent, outcome);
       made.start_ns = start_ns;
-      made.end_ns = start_ns + sample.latency.count();
+      // The simulator can kill a process in the middle of the handler that has made the call.
+      made.end_ns = start_ns + std::max(sample.latency, duration{}).count();
       node.tracer->report(made);
     }
     request.callback(std::move(result));

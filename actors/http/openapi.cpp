@@ -203,10 +203,14 @@ class openapi_writer {
 
   void add(const service& described, bool is_on_each_node) {
     const auto path = "/api/v1/services/" + described.name() + "/";
-    for (const auto& each : described.requests())
-      if (!each.is_internal)
-        add_call(path + each.request.getShortDisplayName().cStr(), each.request, each.reply,
-                 is_on_each_node ? names{"node"} : names{});
+    for (const auto& each : described.requests()) {
+      if (each.is_internal) continue;
+      const auto call = path + each.request.getShortDisplayName().cStr();
+      if (each.run)
+        add_call(call, each.request, each.reply, {});
+      else  // A plain actor has no replication levels.
+        add_post(call, each.request, each.reply, is_on_each_node ? names{"node"} : names{});
+    }
     for (const auto& each : described.receivers())
       if (each.kind == detail::receiver_kind::entity) add_entity(path + each.name, each);
   }
@@ -262,9 +266,14 @@ class openapi_writer {
 
   openapi_node& add_call(const std::string& path, capnp::StructSchema request,
                          capnp::StructSchema reply, names parameters) {
-    parameters.insert(parameters.end(),
-                      {"acknowledge", "reads", "after", "Idempotency-Key", "Understudy-Retry-Age",
-                       "If-Match", "Prefer", "traceparent"});
+    parameters.insert(parameters.end(), {"acknowledge", "reads", "after", "Idempotency-Key",
+                                         "Understudy-Retry-Age", "If-Match"});
+    return add_post(path, request, reply, std::move(parameters));
+  }
+
+  openapi_node& add_post(const std::string& path, capnp::StructSchema request,
+                         capnp::StructSchema reply, names parameters) {
+    parameters.insert(parameters.end(), {"Prefer", "traceparent"});
     auto& operation = add_operation(path, "post", reply, parameters);
     operation["requestBody"] = {{"required", true},
                                 {"content", json_content(schemas_.refer_to(request, true))}};

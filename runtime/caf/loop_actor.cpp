@@ -2,11 +2,10 @@
 
 #include "runtime/caf/call_on_loop.hpp"
 
-#include <caf/io/network/multiplexer.hpp>
+#include <caf/actor_clock.hpp>
 
 #include <chrono>
 #include <deque>
-#include <thread>
 
 namespace understudy {
 
@@ -29,8 +28,12 @@ class slice_queue {
  public:
   /// Schedules `actor`, from any thread.
   static void push(actor_loop& loop, caf::strong_actor_ptr actor) {
-    if (static_cast<caf::io::network::multiplexer&>(loop).thread_id() != std::this_thread::get_id())
-      return call_on_loop(loop, [&loop, actor] { push(loop, actor); });
+    thread_local const actor_loop* loop_of_this_thread = nullptr;
+    if (loop_of_this_thread != &loop)
+      return call_on_loop(loop, [&loop, actor] {
+        loop_of_this_thread = &loop;
+        push(loop, actor);
+      });
     thread_local std::weak_ptr<slice_queue> scheduled;
     if (auto* queue = running) return queue->ready_.push_back(std::move(actor));
     auto queue = scheduled.lock();
@@ -55,13 +58,14 @@ class slice_queue {
 
   void run_slice(actor_loop& loop) {
     running = this;
-    const auto end = std::chrono::steady_clock::now() + slice_length;
+    const auto& time = ready_.front()->home_system->clock();
+    const auto end = time.now() + slice_length;
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
       if (static_cast<loop_actor*>(next->get())->resume(&loop, 1) == caf::resumable::resume_later)
         ready_.push_back(std::move(next));
-    } while (!ready_.empty() && std::chrono::steady_clock::now() < end);
+    } while (!ready_.empty() && time.now() < end);
     running = nullptr;
   }
 

@@ -4,6 +4,8 @@
 
 #include <caf/sec.hpp>
 
+#include <utility>
+
 namespace understudy {
 namespace {
 
@@ -11,6 +13,28 @@ namespace {
 bool has_only_text(const caf::error& reason) {
   return reason == caf::sec::runtime_error && reason.context().match_elements<std::string>();
 }
+
+/// An actor keeps its turn until its mailbox is empty. If it keeps sending to itself, this class
+/// lets the other actors run, so that at least its supervisor can end it.
+class turn_limit {
+ public:
+  /// Call before each step. `jobs` is the scheduler's queue.
+  template <class Queue>
+  void enforce(Queue& jobs) {
+    const void* next = jobs.empty() ? nullptr : jobs.front();
+    steps_ = next != nullptr && std::exchange(running_, next) == next ? steps_ + 1 : 0;
+    if (steps_ < steps_max) return;
+    jobs.push_back(jobs.front());
+    jobs.pop_front();
+    steps_ = 0;
+  }
+
+ private:
+  static constexpr std::size_t steps_max = 100'000;
+
+  const void* running_ = nullptr;
+  std::size_t steps_ = 0;
+};
 
 }  // namespace
 }  // namespace understudy
@@ -74,6 +98,7 @@ class stepped_scheduler final : public caf::scheduler {
   }
 
   bool step() {
+    turns_.enforce(jobs_);
     if (jobs_.empty()) return false;
     auto* job = jobs_.front();
     jobs_.pop_front();
@@ -86,6 +111,7 @@ class stepped_scheduler final : public caf::scheduler {
 
  private:
   std::deque<caf::resumable*> jobs_;
+  turn_limit turns_;
 };
 
 void register_caf_types() {
@@ -191,8 +217,14 @@ class stepped_scheduler final : public caf::scheduler::test_coordinator {
     return selected_ != nullptr ? *selected_ : test_coordinator::clock();
   }
 
+  bool step() {
+    turns_.enforce(jobs);
+    return try_run_once();
+  }
+
  private:
   caf::detail::test_actor_clock* selected_ = nullptr;
+  turn_limit turns_;
 };
 
 namespace {
@@ -234,7 +266,7 @@ stepped_system::stepped_system()
 stepped_system::~stepped_system() = default;
 
 bool stepped_system::step() {
-  return scheduler_->try_run_once();
+  return scheduler_->step();
 }
 
 void stepped_system::deliver_now(const caf::actor& to, frame msg) {

@@ -2,6 +2,7 @@
 
 #include "runtime/caf/post.hpp"
 
+#include <exception>
 #include <utility>
 
 #include "messages/entity.capnp.h"
@@ -31,8 +32,11 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
 actor_request::~actor_request() {
   if (phase_ == phase::unread) finish(std::nullopt);
   if (phase_ == phase::started)
-    finish(call_outcome{outcome_kind::unknown, message::Reason::NONE,
-                        "the actor has dropped the request without replying"});
+    finish(
+        call_outcome{outcome_kind::unknown, message::Reason::NONE,
+                     std::uncaught_exceptions() > 0
+                         ? "the actor has failed before replying; the log of its node has the cause"
+                         : "the actor has dropped the request without replying"});
 }
 
 capnp::AnyPointer::Reader actor_request::start(std::function<void()> on_end) {

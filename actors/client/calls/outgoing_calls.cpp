@@ -294,15 +294,15 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
   const auto name = [&] {
     return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
   };
-  if (now >= deadline_of(pending))
-    return fail(pending,
-                pending.sent   ? Reason::TIMED_OUT
-                : at.is_none() ? Reason::NO_LEADER
-                               : Reason::UNREACHABLE,
-                "request timed out after " +
-                    std::to_string(pending.timeout / std::chrono::milliseconds{1}) +
-                    " ms: " + name() +
-                    (pending.sent ? " did not reply" : " has no running instance within reach"));
+  if (now >= deadline_of(pending)) {
+    const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
+    if (pending.sent)
+      return fail(pending, Reason::TIMED_OUT,
+                  "request timed out after " + timeout + ": " + name() + " did not reply");
+    return fail(pending, at.is_none() ? Reason::NO_LEADER : Reason::UNREACHABLE,
+                "request timed out: " + name() +
+                    " has no running instance within reach, and too little is left of " + timeout);
+  }
   const bool is_remote = !at.is_none() && at != node().id;
   if (is_remote && !node().has_node(at))
     return fail(pending, Reason::UNREACHABLE, name() + " is gone, because its node was removed");

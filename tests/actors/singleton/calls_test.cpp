@@ -46,7 +46,8 @@ struct call_desk : actor {
   /// Drops the responder, unless a reply of some size is asked for.
   void on(Hold::Reader hold, responder<Ticket> response) {
     if (const auto bytes = hold.getRejectionBytes(); bytes > 0)
-      after(1ms, [=] { response.reply([&](auto ticket) { ticket.initNode(bytes); }); });
+      after(1ms,
+            [response, bytes] { response.reply([&](auto ticket) { ticket.initNode(bytes); }); });
   }
   void on(Decline::Reader, responder<Ticket> response) {
     { const auto dropped = std::move(response); }

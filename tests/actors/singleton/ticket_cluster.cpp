@@ -89,12 +89,13 @@ node_program make_node_program(const singleton_config& settings,
         entities::entity_host::settings{.services = {}, .actors = {*definition.receiver}});
     supervisor_spec spec;
     spec.name = "node";
-    spec.children = {
-        {"proxy",
-         [=](auto& in) {
-           return spawn_actor_proxy(in, node, {{"tickets", settings}});
-         }},
-        {"tickets", [=](auto& in) { return spawn_singleton(in, node, definition, settings); }}};
+    spec.children = {{"proxy",
+                      [node, settings](auto& in) {
+                        return spawn_actor_proxy(in, node, {{"tickets", settings}});
+                      }},
+                     {"tickets", [node, definition, settings](auto& in) {
+                        return spawn_singleton(in, node, definition, settings);
+                      }}};
     spec.children.back().drain_timeout = settings.drain_timeout + 4s;
     return spawn_supervisor(system, node, std::move(spec)).root;
   };

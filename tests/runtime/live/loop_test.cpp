@@ -59,6 +59,38 @@ TEST_F(Loop, RunsAllActorsOfANodeOnOneDedicatedThread) {
   test::stop_actors(system, {one, two});
 }
 
+class sliced_worker final : public node_actor {
+ public:
+  sliced_worker(caf::actor_config& config, node_ptr node) : node_actor(config, std::move(node)) {
+    run_in_slices();
+  }
+  caf::behavior make_behavior() override { return serve(dispatch_table{}); }
+};
+
+// Many slow handlers in a row would otherwise add up to a missed heartbeat, or a lost lease.
+TEST_F(Loop, RunsTheOtherActorsBetweenTheSlowMessagesOfASlicedActor) {
+  const auto busy = system.actors().spawn<sliced_worker>(a.node());
+  const auto other = system.actors().spawn<worker>(a.node());
+  std::string order;  // accessed only on the loop's thread
+  std::promise<void> finished;
+  const task slow{[&] {
+    order += 's';
+    for (const auto end = std::chrono::steady_clock::now() + milliseconds{1};
+         std::chrono::steady_clock::now() < end;) {
+    }
+    post(other, task{[&] {
+           order += 'o';
+           if (order.size() == 8) finished.set_value();
+         }});
+  }};
+  post(other, task{[&] {
+         for (int i = 0; i < 4; ++i) post(busy, slow);
+       }});
+  finished.get_future().wait();
+  EXPECT_EQ(order, "sosososo");
+  test::stop_actors(system, {busy, other});
+}
+
 TEST_F(Loop, DeliversAllMessagesFromManyThreads) {
   auto one = system.actors().spawn<worker>(a.node());
   constexpr int threads = 4;

@@ -1,10 +1,20 @@
-// The members of understudy::actor that its actor_scope implements.
+// The functions of <understudy/plain_actor.hpp>. An actor_scope implements the members of `actor`.
 
 #include <understudy/plain_actor.hpp>
 
 #include "actors/client/actor_scope.hpp"
 
 namespace understudy {
+
+std::string to_string(start_reason reason) {
+  switch (reason) {
+    case start_reason::first: return "first";
+    case start_reason::failover: return "failover";
+    case start_reason::takeover: return "takeover";
+    case start_reason::restart: return "restart";
+  }
+  return "unknown";
+}
 
 void actor::log(std::string_view text) const {
   scope_->log(text);

@@ -21,16 +21,6 @@ using active_passive::workload_state;
 
 constexpr restart_policy instance_restarts{};
 
-std::string start_reason_name(start_reason reason) {
-  switch (reason) {
-    case start_reason::first: return "first";
-    case start_reason::failover: return "failover";
-    case start_reason::takeover: return "takeover";
-    case start_reason::restart: return "restart";
-  }
-  return "unknown";
-}
-
 void run_completion(const manager::completion& to, const status& result) {
   if (to.receiver) post(to.receiver, task{[callback = to.callback, result] { callback(result); }});
 }
@@ -110,13 +100,13 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event,
                           singleton_.name + ": instance started on " + node().name + ", epoch " +
-                              to_string(activation_->epoch) + ": " + start_reason_name(reason) +
+                              to_string(activation_->epoch) + ": " + to_string(reason) +
                               origin_suffix,
                           {{"event", "singleton"}});
   node()
       .metrics
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
-                     {{"singleton", singleton_.name}, {"reason", start_reason_name(reason)}})
+                     {{"singleton", singleton_.name}, {"reason", to_string(reason)}})
       .add();
   set_live_gauge(true);
 }

@@ -68,6 +68,8 @@ enum class start_reason : unsigned char {
   takeover,  ///< The instance on `previous_node` shut down gracefully and handed over to this node.
   restart,   ///< The previous instance crashed on this node, in the same epoch.
 };
+/// Returns the name of `reason`, such as "takeover".
+std::string to_string(start_reason reason);
 
 /// Tells an instance of a singleton why it was started. See actor::start_context().
 struct singleton_context {

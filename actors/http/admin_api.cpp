@@ -440,7 +440,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
   if (*options != submit_options{.traceparent = options->traceparent} && !is_replicated(name))
     return reject_call(
         call, 400,
-        name + " is not replicated: omit acknowledge, reads, after and " + "Idempotency-Key");
+        name + " is not replicated: omit acknowledge, reads, after, If-Match and Idempotency-Key");
   using reads = read_policy::kind;
   const auto* settings = find_config(name);
   const bool needs_other_replicas =

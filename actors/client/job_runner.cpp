@@ -101,6 +101,13 @@ class job_runner final : public node_actor {
     for (const auto& [actor, pool] : pools_)
       if (pool.running > 0) delay = std::max(delay, pool.stopping_since + drain_timeout_ - now());
     after(delay, [this] { abandon_running_jobs(); });
+    report_progress();
+  }
+
+  /// The heartbeat monitor has already stopped, and without its ticks the event loop looks stalled.
+  void report_progress() {
+    node().ports.busy_heartbeat->on_loop_iteration();
+    after(node().timing.heartbeat, [this] { report_progress(); });
   }
 
   void abandon_running_jobs() {

@@ -159,7 +159,13 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   const auto body = request.body ? request.body->getRoot<capnp::AnyPointer>().asReader()
                                  : capnp::AnyPointer::Reader{};
   const auto type = request.body ? request.type : capnp::Schema::from<message::Empty>();
-  probes_.at(request.to)->receive(std::make_shared<probed_message>(type, body, "", respond));
+  const auto probed = std::make_shared<probed_message>(type, body, "", respond);
+  probed->on_failure = [this, result](const std::string& text) {
+    run_in_actor([result, text] {
+      result->complete({outcome_kind::unknown, message::Reason::UNREACHABLE, text});
+    });
+  };
+  probes_.at(request.to)->receive(probed);
   return result;
 }
 

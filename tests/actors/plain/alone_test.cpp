@@ -31,6 +31,14 @@ TEST(AloneCalls, TimeOutIfTheProbeIsSilent) {
   }
 }
 
+TEST(AloneCalls, EndAsUnknownIfTheProbeFails) {
+  lone_puppet lone;
+  const auto result = call_b(lone, {});
+  lone.it.probe(us::ref<puppet>{"b"}).expect<Play>().fail("crashed");
+  EXPECT_EQ(result.outcome(), us::outcome_kind::unknown);
+  EXPECT_THAT(lone.it.log_lines(), testing::ElementsAre("crashed"));
+}
+
 TEST(AloneCalls, AreRejectedForAnInvalidTimeout) {
   lone_puppet lone;
   EXPECT_TRUE(call_b(lone, {.timeout = 1h}).rejected());

@@ -74,6 +74,7 @@ struct LeaseRequest {      # Requests or renews the lease for the epoch in the e
   round @0 :UInt64;        # Echoed in LeaseReply to match the reply to this request.
   leaseMicros @1 :UInt64;
   assignmentVersion @2 :UInt64;    # A granter with a newer assignment denies the lease.
+  renewal @3 :Bool;        # True if the sender is active, and so holds the lease already.
 }
 
 struct LeaseReply {

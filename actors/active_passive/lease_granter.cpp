@@ -37,10 +37,12 @@ bool lease_granter::counts() const {
 
 void lease_granter::handle_request(message::LeaseRequest::Reader request,
                                    const understudy::sender& from) {
-  const grant_request pending{from.reply_address(),
-                              {from.epoch, from.node},
-                              request.getRound(),
-                              request.getAssignmentVersion()};
+  const grant_request pending{
+      from.reply_address(),
+      {from.epoch, from.node},
+      request.getRound(),
+      request.getAssignmentVersion(),
+      request.getRenewal() ? rules::lease_purpose::renewal : rules::lease_purpose::election};
   const auto requested_lease = microseconds{request.getLeaseMicros()};
   // Reject, because the requester would rely on the lease for longer than this node honors the
   // grant.
@@ -55,11 +57,11 @@ void lease_granter::evaluate(const grant_request& pending) {
   const bool is_outdated =
       pending.assignment_version < granters_.version && !mutant(bug::other_granters_counted);
   if (is_outdated || !counts()) return send_reply(pending, false);
-  switch (ledger_.evaluate(pending.grant, host_.now())) {
+  switch (ledger_.evaluate(pending.grant, host_.now(), pending.purpose)) {
     case rules::grant_decision::granted: return send_reply(pending, true);
     case rules::grant_decision::rejected: return send_reply(pending, false);
     case rules::grant_decision::persist_first:
-      unsaved_grant_ = pending.grant;
+      unsaved_grant_ = ledger_.promise_for(pending.grant);
       waiting_request_ = pending;
       return persist();
   }

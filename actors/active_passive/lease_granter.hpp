@@ -55,8 +55,8 @@ class lease_granter {
   /// completed. If earlier leases may be valid, the granter then grants only to the holder of
   /// `promise` for one lease duration. No write may be in progress.
   void adopt(const rules::lease_grant& promise, earlier_leases earlier);
-  /// Returns true if the granter will never grant the epoch of `promise` to another node, and will
-  /// never grant an older epoch.
+  /// Returns true if the granter will never elect another node in the epoch of `promise`, nor any
+  /// node in an older epoch.
   bool covers(const rules::lease_grant& promise) const;
   /// Starts a write that makes covers() true, unless a write is in progress.
   void cover(const rules::lease_grant& promise);
@@ -80,6 +80,7 @@ class lease_granter {
     rules::lease_grant grant;
     std::uint64_t round;
     std::uint64_t assignment_version;
+    rules::lease_purpose purpose;
   };
 
   void evaluate(const grant_request& pending);

@@ -10,17 +10,24 @@ assignment granters_of(const cluster_view& view, std::string_view group) {
   return {.replicas = view.replicas_of(group, 0)};
 }
 
-grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now) {
-  if (requested.epoch < durable_.epoch) return grant_decision::rejected;
-  if (requested.epoch == durable_.epoch && requested.holder != durable_.holder)
-    return grant_decision::rejected;
+grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now,
+                                      lease_purpose purpose) {
+  const auto promise = promise_for(requested);
+  if (purpose == lease_purpose::election && promise != requested) return grant_decision::rejected;
   // Another node may still rely on the current grant. After a restart, that node is the holder
   // stored on disk.
   if (now < expires_at_ && requested.holder != current_.holder) return grant_decision::rejected;
-  if (requested != durable_) return grant_decision::persist_first;
+  if (promise != durable_) return grant_decision::persist_first;
+  if (requested.epoch < current_.epoch) newer_grant_expires_at_ = expires_at_;
   current_ = requested;
   expires_at_ = now + lease_;
   return grant_decision::granted;
+}
+
+lease_grant lease_ledger::promise_for(const lease_grant& requested) const {
+  if (requested.epoch > durable_.epoch) return requested;
+  if (requested.holder == durable_.holder) return durable_;
+  return {durable_.epoch.next(), requested.holder};
 }
 
 void lease_ledger::on_persisted(const lease_grant& durable) {
@@ -28,7 +35,7 @@ void lease_ledger::on_persisted(const lease_grant& durable) {
 }
 
 void lease_ledger::release(const lease_grant& grant) {
-  if (grant == current_) expires_at_ = time_point{};
+  if (grant == current_) expires_at_ = newer_grant_expires_at_;
 }
 
 std::uint64_t lease_tally::start_round(time_point now, const assignment& granters) {

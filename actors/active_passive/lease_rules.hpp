@@ -17,6 +17,12 @@
 /// written, so a restarted granter cannot tell whether the lease has expired. For one lease
 /// duration after the restart, it grants the lease only to the recorded holder.
 ///
+/// A promise rules out *elections* in older epochs, but no renewals. Suppose that a is active in
+/// epoch 1, while b is cut off, campaigns in vain, and promises epoch 3 to itself. If b rejected a
+/// from then on, the lease would depend on c alone. So b promises epoch 4 to a, as if a had asked
+/// for it, and renews the lease of epoch 1. That is safe, because b still grants to one node at a
+/// time, and a uses a renewal only if its lease has never lapsed.
+///
 /// Source: Gray and Cheriton 1989 for leases, and the promises of Lamport's Paxos for the durable
 /// grants.
 
@@ -51,11 +57,13 @@ struct lease_grant {
   friend bool operator==(const lease_grant&, const lease_grant&) = default;
 };
 
+enum class lease_purpose : unsigned char { election, renewal };
+
 enum class grant_decision : unsigned char {
   granted,
   rejected,
-  /// The caller must write the lease grant to disk, call lease_ledger::on_persisted(), and evaluate
-  /// the lease request again.
+  /// The caller must write lease_ledger::promise_for() to disk, call lease_ledger::on_persisted(),
+  /// and evaluate the lease request again.
   persist_first,
 };
 
@@ -68,7 +76,10 @@ class lease_ledger {
       : durable_(durable), current_(durable), lease_(lease), expires_at_(now + lease) {}
 
   /// Decides a lease request. If the result is `granted`, the lease starts at `now`.
-  grant_decision evaluate(const lease_grant& requested, time_point now);
+  grant_decision evaluate(const lease_grant& requested, time_point now,
+                          lease_purpose purpose = lease_purpose::election);
+  /// Returns the promise that must be on disk before `requested` is granted.
+  lease_grant promise_for(const lease_grant& requested) const;
   /// Records that the grant `durable` has been synced to disk.
   void on_persisted(const lease_grant& durable);
   /// Ends the current grant early if the current grant equals `grant`.
@@ -83,6 +94,9 @@ class lease_ledger {
   lease_grant current_;  ///< The lease grant that this node has issued, valid until `expires_at_`.
   duration lease_;
   time_point expires_at_;
+  /// The expiry of a grant in a newer epoch than that of `current_`. A late renewal and a late
+  /// release of the older epoch must not end that grant.
+  time_point newer_grant_expires_at_{};
 };
 
 /// The requester's side of the lease protocol: counts the grants of each round and computes the

@@ -92,6 +92,7 @@ void role_base::request_lease(rules::lease_tally& tally) {
     request.setRound(round);
     request.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
     request.setAssignmentVersion(current.version);
+    request.setRenewal(advertised_role_ == message::FailoverRole::ACTIVE);
   };
   send_to_each<message::LeaseRequest>(current.replicas, epoch_, fill);
 }
@@ -409,6 +410,9 @@ caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
       std::move(extra_handlers),
       {[this](const node_conditions& current) { on_conditions(current); },
        [this](const fence_ended& outcome) { record_fence(outcome); },
+       [this](const epoch_promised& promise) {
+         view().highest_epoch = std::max(view().highest_epoch, promise.epoch);
+       },
        [this](const takeover_command& command) { on_takeover_command(command); },
        [this](handover_command) { on_handover_command(); },
        [this](const address_notification& notice) { on_address_event(notice.event); },

@@ -45,6 +45,11 @@ struct fence_ended {
   std::string error;  ///< Empty after a success.
 };
 
+/// Tells the role that the node's granter has promised `epoch`, so that no candidate can win in it.
+struct epoch_promised {
+  understudy::epoch epoch;
+};
+
 class role_base : public supervised_role {
  public:
   role_base(caf::actor_config& config, role_args args, message::FailoverRole advertised_role);

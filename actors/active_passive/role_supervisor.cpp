@@ -134,6 +134,9 @@ void role_supervisor::sync_granter(std::uint64_t generation) {
 
 void role_supervisor::follow_granter() {
   report_.set_disk_error(granter_->disk_error());
+  if (const auto promised = granter_->durable_record().grant.epoch;
+      std::exchange(promised_epoch_, promised) < promised)
+    forward(local_message{epoch_promised{promised}});
   const bool can_grant = granter_->counts() && granter_->disk_error().empty();
   if (can_grant != conditions_.can_grant)
     update_conditions([&](node_conditions& c) { c.can_grant = can_grant; });
@@ -261,10 +264,13 @@ void role_supervisor::track_heartbeat(const frame& f) {
   if (from == node().id || !node().has_node(from)) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
-  if (heartbeat.getRole() == message::FailoverRole::ACTIVE && f.head().epoch >= epoch_) {
+  const auto timeout = group_->timing.heartbeat_timeout();
+  // After a failed candidacy, this node knows a higher epoch than that of the active node.
+  if (heartbeat.getRole() == message::FailoverRole::ACTIVE &&
+      (f.head().epoch >= epoch_ || active_node_ == from || now() > active_silent_at_)) {
     active_node_ = from;
-    active_heard_at_ = now();
-    if (current_role() != role::active) epoch_ = f.head().epoch;
+    active_silent_at_ = now() + timeout;
+    if (current_role() != role::active) epoch_ = std::max(epoch_, f.head().epoch);
   } else if (active_node_ == from) {
     active_node_ = {};
   }
@@ -299,8 +305,8 @@ obstacle role_supervisor::current_obstacle() const {
 
 void role_supervisor::send_status(const understudy::sender& from) {
   // A node that is not a granter hears only the active node, and so misses that node's step down.
-  if (granter_ && !granter_->granters().involves(node().id) &&
-      now() - active_heard_at_ > group_->timing.heartbeat_timeout())
+  if (granter_ && (group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
+      now() > active_silent_at_)
     active_node_ = {};
   (void)send_frame<message::ServiceStatus>(
       from.reply_address(), epoch_,

@@ -74,7 +74,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   understudy::epoch epoch_;
   /// The peer that holds the virtual IPs, according to the received heartbeats.
   node_id active_node_;
-  time_point active_heard_at_{};
+  time_point active_silent_at_{};     ///< When the last heartbeat of `active_node_` times out.
+  understudy::epoch promised_epoch_;  ///< As last sent to the role.
   std::string transition_reason_;
   obstacle_kind ineligible_cause_ = obstacle_kind::none;  ///< As last sent to the listener.
   standby_report report_;

@@ -32,6 +32,7 @@ class active_actor final : public role_base {
     view().damper.record_activation(started_at_);
     view().last_active_period.reset();
     view().has_met_group = true;
+    view().last_overrule = {};
     view().connected_at.reset();
     view().fence_error.clear();
     if (group().safety == safety::lease) {

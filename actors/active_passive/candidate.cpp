@@ -87,10 +87,16 @@ class candidate_actor final : public role_base {
     if (is_ending() || fencing_ || (tally_ && !has_fresh_lease())) return;
     std::erase_if(unaccounted_,
                   [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
-    if (unaccounted_.empty()) return become_active();
+    const auto is_vouched_down = [this](node_id each) { return takeover().is_vouched_down(each); };
+    if (std::ranges::all_of(unaccounted_, is_vouched_down)) {
+      // The operator's word outlasts the command only if the takeover succeeds.
+      for (const auto each : unaccounted_)
+        view().peers[each].stopped_at = view().last_overrule.given_at;
+      return become_active();
+    }
     if (view().is_fencing) return;
     for (const auto each : unaccounted_)
-      if (will_not_consent(each)) return fence(each);
+      if (!is_vouched_down(each) && will_not_consent(each)) return fence(each);
   }
 
   /// A peer that still sends heartbeats gets time to consent, and so does any peer in a handover.
@@ -120,8 +126,10 @@ class candidate_actor final : public role_base {
     progress_at_ = now();
     // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
     if (std::exchange(fencing_, false)) {
-      if (!outcome.error.empty()) return abandon_candidacy(outcome.error);
-      std::erase(unaccounted_, outcome.victim);
+      if (outcome.error.empty())
+        std::erase(unaccounted_, outcome.victim);
+      else if (!takeover().is_vouched_down(outcome.victim))
+        return abandon_candidacy(outcome.error);
     }
     advance();
   }
@@ -159,6 +167,9 @@ class candidate_actor final : public role_base {
     if (lateness > duration{0}) return abandon_candidacy("the process was paused");
     if (!fencing_ && tally_ && !has_fresh_lease() && now() - progress_at_ > campaign_timeout)
       return abandon_candidacy("no majority granted the lease");
+    if (has_started_ && !fencing_ && view().last_overrule.ends_at > started_at_ &&
+        takeover().startup_obstacle())
+      return abandon_candidacy("the operator's command has ended");
     has_renewed_early_ = false;
     if (tally_) request_lease(*tally_);
     if (has_started_) advance();

@@ -62,15 +62,22 @@ struct sent_handover {
   time_point sent_at{};
 };
 
+/// An operator's takeover_command, which holds only while the operator waits for its outcome.
+struct overrule {
+  time_point given_at{};
+  time_point ends_at{};
+  std::vector<node_id> vouched_down = {};  ///< The silent peers that need not be fenced.
+};
+
 struct group_tracker {
   std::uint64_t nonce = 0;  ///< A random number that identifies this start of the node.
   time_point started_at{};
   /// The node's start, or the time at which its link last came up. Reset when the listening that
   /// follows these events has ended (group_timing::startup_listen).
   std::optional<time_point> connected_at;
-  /// True once the node has heard an active node or all peers since its start, has been active, or
-  /// an operator has overruled the wait for that.
+  /// True once the node has heard an active node or all peers since its start, or has been active.
   bool has_met_group = false;
+  overrule last_overrule;
   /// True while a fence runs. The fence may outlast the candidacy that has started it.
   bool is_fencing = false;
   /// With fencing, the last Handover, until the successor campaigns or a heartbeat timeout passes.

@@ -299,13 +299,15 @@ void role_base::on_takeover_command(const takeover_command& command) {
   if (advertised_role_ == message::FailoverRole::ACTIVE) return;
   log_event("an operator allows " + node().name + " to take over" +
             (command.without_fence ? ", and vouches that the silent nodes are down" : ""));
-  view().has_met_group = true;
-  view().connected_at.reset();
-  if (!command.without_fence) return;
   const auto current = takeover();
-  for (const auto each : current.rivals())
-    if (current.is_silent(each)) view().peers[each].stopped_at = now();
+  const auto rivals = current.rivals();
+  auto& word = view().last_overrule = {
+      now(), now() + rules::overrule_time(timing(), timing().hook_timeout,
+                                          group_->fence ? rivals.size() : 0)};
+  for (const auto each : rivals)
+    if (command.without_fence && current.is_silent(each)) word.vouched_down.push_back(each);
   view().fence_error.clear();
+  on_conditions_changed();
 }
 
 void role_base::record_fence(const fence_ended& outcome) {

@@ -31,6 +31,12 @@ bool takeover_rules::is_silent(node_id peer) const {
   return !state_of(peer).was_heard_within(group_.timing.heartbeat_timeout(), now_);
 }
 
+bool takeover_rules::is_vouched_down(node_id peer) const {
+  const auto& word = view_.last_overrule;
+  return now_ < word.ends_at && std::ranges::count(word.vouched_down, peer) > 0 &&
+         state_of(peer).last_contact < word.given_at;
+}
+
 std::vector<node_id> takeover_rules::rivals() const {
   auto found = granters_;
   std::erase_if(found, [this](node_id each) {
@@ -59,6 +65,7 @@ bool takeover_rules::is_in_majority_without_active() const {
 }
 
 obstacle takeover_rules::startup_obstacle() const {
+  if (now_ < view_.last_overrule.ends_at) return {};
   const bool may_fence = !group_.fence || view_.has_met_group || group_.safety == safety::lease ||
                          is_in_majority_without_active() || mutant(bug::starting_node_fences);
   const obstacle listening{obstacle_kind::listening,
@@ -105,7 +112,8 @@ obstacle takeover_rules::standby_obstacle() const {
             "wait a few seconds; if nothing changes, check the certificates of the nodes"};
   if (auto found = lease_obstacle(view_.current_active(now_, group_.timing.heartbeat_timeout())))
     return found;
-  if (auto found = startup_obstacle()) return found;
+  const auto waiting = startup_obstacle();
+  if (waiting && view_.fence_error.empty()) return waiting;
   if (!view_.acquire_error.empty() && group_.selector_name.empty())
     return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
             "repair the interface, and restart the node"};
@@ -114,10 +122,11 @@ obstacle takeover_rules::standby_obstacle() const {
     return {obstacle_kind::workload, "the node backs off, because its last takeover has failed",
             "read the log of " + name_of(self_) + ", and repair its hook active"};
   if (view_.fence_error.empty()) return {};
-  return {obstacle_kind::fence, view_.fence_error,
-          "repair the hook fence; if the silent nodes are certainly down, run `guard takeover "
-          "--without-fence --node " +
-              name_of(self_) + "`"};
+  return {
+      obstacle_kind::fence, view_.fence_error,
+      std::string{"repair the hook fence"} + (waiting ? ", and repeat `guard takeover`" : "") +
+          "; if the silent nodes are certainly down, run `guard takeover --without-fence --node " +
+          name_of(self_) + "`"};
 }
 
 bool takeover_rules::is_reluctant() const {

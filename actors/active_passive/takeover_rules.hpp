@@ -35,6 +35,12 @@
 
 namespace understudy::active_passive::rules {
 
+/// Returns how long an overrule lasts: long enough for a campaign with `fences` runs of the fence.
+inline duration overrule_time(const group_timing& timing, duration fence_time, std::size_t fences) {
+  return std::chrono::seconds{2} + timing.heartbeat_timeout() * 2 +
+         fence_time * static_cast<int>(fences);
+}
+
 /// Answers questions about the node `self` at the time `now`. All arguments must outlive the
 /// object.
 class takeover_rules {
@@ -60,6 +66,8 @@ class takeover_rules {
   duration fence_delay(node_id victim, unsigned priority) const;
   /// Returns true if no heartbeat of `peer` has arrived for one heartbeat timeout.
   bool is_silent(node_id peer) const;
+  /// Returns true while an operator vouches that `peer` is down, unless it has been heard since.
+  bool is_vouched_down(node_id peer) const;
 
  private:
   const tracked_peer& state_of(node_id peer) const;

@@ -1,3 +1,4 @@
+#include "actors/active_passive/takeover_rules.hpp"
 #include "actors/replica/reporting.hpp"
 #include "actors/status/verdict.hpp"
 #include "apps/cli/admin_client.hpp"
@@ -191,15 +192,17 @@ int take_over(const config& settings, const std::string& name, bool without_fenc
           settings, name, without_fence ? "/api/v1/takeover/without-fence" : "/api/v1/takeover");
       exit_code != exit_ok)
     return exit_code;
-  const auto fences = settings.hooks.fence.empty() ? 0 : std::ssize(settings.nodes) - 1;
+  const auto fences = settings.hooks.fence.empty() ? 0 : settings.nodes.size() - 1;
+  // Outwait the overrule, so that it has no effect after this command has reported a failure.
   const auto timeout =
-      handover_timeout + settings.timing.heartbeat_timeout() * 2 + settings.hooks.timeout * fences;
+      std::chrono::seconds{1} + understudy::active_passive::rules::overrule_time(
+                                    settings.timing, settings.hooks.timeout, fences);
   if (await(timeout, [&] { return node_report{settings, *node}.is_active(); }))
     return await_hook(settings, *node, name + " took over");
   const auto obstacle = node_report{settings, *node}.obstacle();
-  return understudy::report_failure(name + " has not taken over" +
-                                    (obstacle.empty() ? "" : ": " + obstacle) +
-                                    "; run guard status to see the next step");
+  return understudy::report_failure(
+      name + " has not taken over" + (obstacle.empty() ? "" : ": " + obstacle) +
+      ", and this command has no further effect; run guard status to see the next step");
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {

@@ -49,6 +49,9 @@ struct FailoverHeartbeat {
   stoppedPeers @15 :List(StoppedPeer);    # The peers that the active node knows to be stopped.
   hookRuns @16 :UInt64;    # How many runs of the hook `active` have ended on the sender.
   hookPending @17 :Bool;   # True if that hook runs on the sender, or is about to run.
+  intervalMicros @18 :UInt64;      # The sender's heartbeat interval.
+  missedHeartbeats @19 :UInt8;     # After so many intervals of silence, the sender counts as failed.
+  leaseMicros @20 :UInt64;         # The sender's lease duration, or 0 if it uses no lease.
 
   struct StoppedPeer {
     node @0 :UInt64;

@@ -31,6 +31,15 @@ void update_role_metrics(metrics& registry, const role_changed& change) {
         .add();
 }
 
+peer_timing timing_of(message::FailoverHeartbeat::Reader heartbeat) {
+  const auto bounded = [](std::uint64_t micros) -> duration {
+    constexpr std::uint64_t week = 7 * 86'400'000'000;
+    return std::chrono::microseconds{std::min(micros, week)};
+  };
+  return {{bounded(heartbeat.getIntervalMicros()), heartbeat.getMissedHeartbeats()},
+          bounded(heartbeat.getLeaseMicros())};
+}
+
 void previous_active::merge(const previous_active& other) {
   if (other.node.is_none() || other.epoch < epoch) return;
   if (other.epoch > epoch || node.is_none())
@@ -50,7 +59,7 @@ void group_tracker::adopt(const node_conditions& current, const group_timing& ti
 node_id group_tracker::current_active(time_point now, duration timeout) const {
   std::optional<rules::claim> best;
   for (const auto& [node, peer] : peers) {
-    if (!peer.is_active() || !peer.last_contact || now - *peer.last_contact >= timeout) continue;
+    if (!peer.is_active() || !peer.was_heard_within(timeout, now)) continue;
     const rules::claim claim{peer.epoch, peer.priority, node};
     if (!best || rules::outranks(claim, *best)) best = claim;
   }

@@ -8,12 +8,21 @@
 #include "actors/active_passive/group.hpp"
 #include "actors/active_passive/roles.hpp"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 
 #include "messages/active_passive.capnp.h"
 
 namespace understudy::active_passive {
+
+/// The timing that a peer's heartbeats advertise. It differs from this node's while a changed file
+/// is rolled out. As in VRRP version 3, a slower peer is then judged by its own timing.
+struct peer_timing {
+  rules::takeover_timing takeover{{}, 0};
+  duration lease{0};  ///< 0 if the peer uses no lease.
+};
+peer_timing timing_of(message::FailoverHeartbeat::Reader heartbeat);
 
 struct tracked_peer {
   message::FailoverRole role = message::FailoverRole::INELIGIBLE;
@@ -26,6 +35,7 @@ struct tracked_peer {
   hardware_address mac_address{};
   std::uint64_t nonce = 0;  ///< Identifies the peer's current start.
   // What the peer's last heartbeat said. See FailoverHeartbeat.
+  peer_timing timing;
   bool is_reluctant = false;
   bool can_grant = false;
   bool hears_active = false;
@@ -39,8 +49,9 @@ struct tracked_peer {
   /// When the peer was fenced or shut down. Reset when the peer is heard again.
   std::optional<time_point> stopped_at;
 
+  /// Uses the peer's own heartbeat timeout if that is longer than `timeout`.
   bool was_heard_within(duration timeout, time_point now) const {
-    return last_contact && now - *last_contact < timeout;
+    return last_contact && now - *last_contact < std::max(timeout, timing.takeover.timeout());
   }
   /// Returns true if the peer's last heartbeat stated the active role and the peer has not left.
   bool is_active() const { return role == message::FailoverRole::ACTIVE && !left_at; }

@@ -53,6 +53,12 @@ class passive_actor final : public role_base {
     return behavior;
   }
 
+  /// Returns the slower one of the timings of `peer` and this node.
+  rules::takeover_timing timing_for(const tracked_peer& peer) const {
+    return std::ranges::max(takeover_timing(), peer.timing.takeover, {},
+                            &rules::takeover_timing::timeout);
+  }
+
   /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
   /// timeout after the last heartbeat of such a candidate.
   time_point defer_to_candidates_until() {
@@ -61,13 +67,15 @@ class passive_actor final : public role_base {
     for (const auto& [node, peer] : view().peers)
       if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
           rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
-        until = std::max(until, *peer.last_contact + timing().heartbeat_timeout());
+        until = std::max(until, *peer.last_contact + timing_for(peer).timeout());
     return until;
   }
 
   time_point takeover_deadline() {
     rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
+    auto pace = takeover_timing();
     if (const auto* active = last_active(view())) {
+      pace = timing_for(active->second);
       observed.last_contact = active->second.last_contact;
       observed.left_at = active->second.left_at;
     } else if (const auto left_at = latest_departure(view());
@@ -77,7 +85,7 @@ class passive_actor final : public role_base {
       // Only the selected node may campaign, so there is no need to wait for a successor.
       observed.left_at = view().peer_released_at;
     }
-    return std::max({rules::takeover_deadline(observed, takeover_timing(), own_rank()),
+    return std::max({rules::takeover_deadline(observed, pace, own_rank()),
                      view().campaign_not_before, defer_to_candidates_until()});
   }
 

@@ -109,6 +109,10 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
                                              : advertised_role_);
   heartbeat.setPriority(static_cast<std::uint16_t>(priority()));
   heartbeat.setLeaving(leaving);
+  heartbeat.setIntervalMicros(static_cast<std::uint64_t>(timing().heartbeat / microseconds{1}));
+  heartbeat.setMissedHeartbeats(static_cast<std::uint8_t>(timing().missed_heartbeats));
+  if (group_->safety == safety::lease)
+    heartbeat.setLeaseMicros(static_cast<std::uint64_t>(timing().lease / microseconds{1}));
   if (active_since_ && !leaving)
     heartbeat.setActiveMicros(
         static_cast<std::uint64_t>(duration_cast<microseconds>(now() - *active_since_).count()));
@@ -236,6 +240,7 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
     peer.active_since.reset();
   else if (!was_active || !peer.active_since)
     peer.active_since = now() - microseconds{heartbeat.getActiveMicros()};
+  peer.timing = timing_of(heartbeat);
   peer.is_reluctant = heartbeat.getReluctant();
   peer.can_grant = !heartbeat.getCannotGrant();
   peer.hears_active = heartbeat.getHearsActive();

@@ -264,7 +264,9 @@ void role_supervisor::track_heartbeat(const frame& f) {
   if (from == node().id || !node().has_node(from)) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
-  const auto timeout = group_->timing.heartbeat_timeout();
+  const auto advertised = timing_of(heartbeat);
+  report_.compare_timing(from, advertised);
+  const auto timeout = std::max(group_->timing.heartbeat_timeout(), advertised.takeover.timeout());
   // After a failed candidacy, this node knows a higher epoch than that of the active node.
   if (heartbeat.getRole() == message::FailoverRole::ACTIVE &&
       (f.head().epoch >= epoch_ || active_node_ == from || now() > active_silent_at_)) {
@@ -275,6 +277,7 @@ void role_supervisor::track_heartbeat(const frame& f) {
     active_node_ = {};
   }
   if (!group_->node_table) return;
+  peer_timeouts_[from] = timeout;
   auto& status = nodes_[from];
   const bool was_alive = status.state == node_state::alive && !heartbeat.getLeaving();
   status.node = from;
@@ -288,7 +291,8 @@ void role_supervisor::track_heartbeat(const frame& f) {
 void role_supervisor::check_node_liveness() {
   const auto timeout = group_->timing.heartbeat_timeout();
   for (auto& [id, status] : nodes_) {
-    if (status.state != node_state::alive || now() - *status.last_contact < timeout) continue;
+    if (status.state != node_state::alive || now() - *status.last_contact < peer_timeouts_[id])
+      continue;
     status.state = node_state::suspected;
     group_->node_table->put(status);
   }

@@ -80,6 +80,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   obstacle_kind ineligible_cause_ = obstacle_kind::none;  ///< As last sent to the listener.
   standby_report report_;
   std::map<node_id, node_status> nodes_;
+  std::map<node_id, duration> peer_timeouts_;  ///< The heartbeat timeout of each of `nodes_`.
 };
 
 }  // namespace understudy::active_passive

@@ -31,6 +31,22 @@ std::string disk_notice_source(const group& settings) {
   return "lease file of " + settings.name;
 }
 
+std::string timing_notice_source(const group& settings) {
+  return "timing of " + settings.name;
+}
+
+constexpr std::string_view safety_key = "safety";
+
+/// Returns the first key whose value differs between `own` and `peer`, or an empty string.
+std::string_view differing_key(const group& own, const peer_timing& peer) {
+  if (peer.takeover.heartbeat == duration{0}) return {};
+  const bool uses_lease = own.safety == safety::lease;
+  if (uses_lease != (peer.lease > duration{0})) return safety_key;
+  if (peer.takeover.heartbeat != own.timing.heartbeat) return "heartbeat_ms";
+  if (peer.takeover.missed_heartbeats != own.timing.missed_heartbeats) return "missed_heartbeats";
+  return uses_lease && peer.lease != own.timing.lease ? "lease_ms" : "";
+}
+
 }  // namespace
 
 standby_report::standby_report(node_ptr node, group_ptr group)
@@ -65,9 +81,28 @@ void standby_report::set_disk_error(const std::string& error) {
         .is_warning = group_->safety == safety::heartbeat}});
 }
 
+void standby_report::compare_timing(node_id peer, const peer_timing& advertised) {
+  if (!group_->reports_obstacles || !group_->selector_name.empty()) return;
+  const auto current = differing_key(*group_, advertised);
+  if (std::exchange(differing_keys_[peer], current) == current) return;
+  std::vector<notice> notices;
+  for (const auto& [id, key] : differing_keys_) {
+    if (key.empty()) continue;
+    const std::string other = node_->name_of(id);
+    notices.push_back(
+        {.reason = "the files of " + std::min(node_->name, other) + " and " +
+                   std::max(node_->name, other) + " differ in " + std::string{key},
+         .next_step = "give all nodes the same file, and restart those that still use another",
+         .is_warning = key != safety_key});
+    if (id == peer) log_event(notices.back().reason);
+  }
+  node_->notices->replace(timing_notice_source(*group_), std::move(notices));
+}
+
 void standby_report::withdraw() {
-  if (const auto node = std::exchange(node_, nullptr); node && !disk_error_.empty())
-    node->notices->replace(disk_notice_source(*group_), {});
+  const auto node = std::exchange(node_, nullptr);
+  if (node && !disk_error_.empty()) node->notices->replace(disk_notice_source(*group_), {});
+  if (node && !differing_keys_.empty()) node->notices->replace(timing_notice_source(*group_), {});
 }
 
 void standby_report::log_event(const std::string& text) {

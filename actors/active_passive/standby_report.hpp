@@ -2,9 +2,10 @@
 /// Tells the operator whether this node of an active-passive group could take over, through the
 /// log, the metrics and the node's notices. Owned by the role supervisor.
 
-#include "actors/active_passive/group.hpp"
+#include "actors/active_passive/group_tracker.hpp"
 #include "actors/active_passive/roles.hpp"
 
+#include <map>
 #include <string>
 
 namespace understudy::active_passive {
@@ -18,6 +19,8 @@ class standby_report {
   void set_obstacle(const obstacle& current);
   /// Records why the lease file cannot be written. An empty `error` means that the disk works.
   void set_disk_error(const std::string& error);
+  /// Reports if the timing or the safety that `peer` advertises differs from this node's.
+  void compare_timing(node_id peer, const peer_timing& advertised);
   /// Removes the notices, and releases the node. No other function may be called afterwards.
   void withdraw();
 
@@ -32,6 +35,7 @@ class standby_report {
   role role_ = role::passive;
   obstacle obstacle_;
   std::string disk_error_;
+  std::map<node_id, std::string_view> differing_keys_;  ///< Empty for a peer that agrees.
 };
 
 }  // namespace understudy::active_passive

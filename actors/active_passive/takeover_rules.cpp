@@ -93,11 +93,15 @@ obstacle takeover_rules::lease_obstacle(node_id failed) const {
     const auto& peer = state_of(each);
     const bool is_linked = each == self_ || (!is_silent(each) && !peer.left_at &&
                                              (peer.hears_this_node || !group_.reports_obstacles));
-    if (is_linked && (each == self_ ? view_.local.can_grant : peer.can_grant))
+    const bool is_shorter =
+        each != self_ && peer.timing.lease > duration{0} && peer.timing.lease < group_.timing.lease;
+    if (is_linked && !is_shorter && (each == self_ ? view_.local.can_grant : peer.can_grant))
       ++grants;
     else
       causes += (causes.empty() ? "" : ", and ") + name_of(each) +
-                (is_linked ? " cannot write its lease file" : " is unreachable");
+                (!is_linked   ? " is unreachable"
+                 : is_shorter ? " has a shorter lease_ms"
+                              : " cannot write its lease file");
   }
   if (2 * grants > granters_.size()) return {};
   return {obstacle_kind::majority, "no majority would grant the lease, because " + causes,

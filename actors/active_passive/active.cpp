@@ -158,6 +158,8 @@ class active_actor final : public role_base {
   void hand_over_to(node_id successor, role next, const std::string& reason) {
     successor_ = successor;
     handover_reason_ = reason;
+    // Otherwise the successor would learn of the last hook only after its own, and repeat that.
+    if (timing().hook_timeout > duration{0}) send_heartbeat(successor);
     // Captures by value, because in lease mode the lambda runs after the addresses are released.
     const auto send_handover = [this, successor](bool already_released) {
       const auto next_epoch = view().highest_epoch.next();
@@ -285,7 +287,10 @@ class active_actor final : public role_base {
       hand_over_to(next, role::passive, view().local.workload.error);
   }
 
-  void on_peer_ran_hook(node_id peer) override { post(group().listener, peer_ran_hook{peer}); }
+  void on_peer_ran_hook(node_id peer) override {
+    // The loser of a split brain is about to step down, and must leave the clients to the winner.
+    if (!is_outranked_by(peer, view().peers[peer])) post(group().listener, peer_ran_hook{peer});
+  }
 
   /// A peer that fell silent with a pending hook cannot report the end of that hook. Once the peer
   /// has lost its lease, it ends the running hook, and at most one more has been started.

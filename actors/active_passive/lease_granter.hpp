@@ -41,8 +41,8 @@ class lease_granter {
   void handle_request(message::LeaseRequest::Reader request, const understudy::sender& from);
   void handle_release(const understudy::sender& from);
   void handle_query(message::PromiseQuery::Reader query, const understudy::sender& from);
-  /// Persists an epoch in which this node becomes active without a lease, so that the node does not
-  /// reuse the epoch after a restart.
+  /// Persists an epoch that this node has used or heard in a group without a lease, so that the
+  /// node does not reuse the epoch after a restart.
   void persist_epoch(understudy::epoch epoch);
   void set_maintenance(bool enabled);
   /// Writes the lease file, unless a write is in progress. A file that exists can usually be

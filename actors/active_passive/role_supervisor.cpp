@@ -264,6 +264,8 @@ void role_supervisor::track_heartbeat(const frame& f) {
   if (from == node().id || !node().has_node(from)) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::FailoverHeartbeat>();
+  // With a lease, the promises of a majority keep an epoch from being used twice.
+  if (granter_ && group_->safety == safety::heartbeat) granter_->persist_epoch(f.head().epoch);
   const auto advertised = timing_of(heartbeat);
   report_.compare_timing(from, advertised);
   const auto timeout = std::max(group_->timing.heartbeat_timeout(), advertised.takeover.timeout());

@@ -80,6 +80,11 @@ struct overrule {
   std::vector<node_id> vouched_down = {};  ///< The silent peers that need not be fenced.
 };
 
+/// Tells the role that the program of a hook that a takeover needs is missing, or no longer is.
+struct hook_obstacle_changed {
+  obstacle current;
+};
+
 struct group_tracker {
   std::uint64_t nonce = 0;  ///< A random number that identifies this start of the node.
   time_point started_at{};
@@ -95,6 +100,7 @@ struct group_tracker {
   std::optional<sent_handover> unconfirmed_handover;
   /// Why fencing has failed. Cleared once a node is active.
   std::string fence_error;
+  obstacle hook_obstacle;  ///< See hook_obstacle_changed.
   /// Why the last attempt to add the virtual IPs has failed, or empty.
   std::string acquire_error;
   /// True if the node could not remove the virtual IPs when it last stepped down.

@@ -2,6 +2,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/active_passive/group_tracker.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/health/health_checker.hpp"
 #include "runtime/metrics.hpp"
@@ -23,12 +24,15 @@ struct fence_order {
   fence_callback callback;
 };
 
+constexpr std::chrono::seconds program_search_interval{5};
+
 class hook_runner final : public node_actor {
  public:
   hook_runner(caf::actor_config& config, node_ptr node, const group& settings,
               hooks_and_checks guard)
       : node_actor(config, std::move(node)),
         group_name_(settings.name),
+        is_witness_(settings.witness),
         guard_(std::move(guard)),
         schedule_(settings.timing.heartbeat_timeout(),
                   std::max(settings.timing.heartbeat_timeout(), guard_.hook_timeout) * 2) {
@@ -46,6 +50,8 @@ class hook_runner final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     publish();
+    if (!is_witness_)
+      for (const auto kind : guard_.hooks) watch_program(kind);
     return serve({}, {[this](const check_changed& change) { on_check_changed(change); },
                       [this](const role_changed& change) { on_role_changed(change); },
                       [this](const fence_order& order) { fence(order); },
@@ -60,6 +66,36 @@ class hook_runner final : public node_actor {
   template <class Message>
   void tell_group(Message message) {
     post(node().registry->find(replica_key(group_name_)), std::move(message));
+  }
+
+  void watch_program(hook_kind kind) {
+    if (is_stopping()) return;
+    guard_.executor->find_program(kind, handle(), [this, kind](const std::string& error) {
+      after(program_search_interval, [this, kind] { watch_program(kind); });
+      const auto text = error.empty() ? ""
+                                      : "the hook " + to_string(kind) + " cannot run on " +
+                                            node().name + ": " + error;
+      if (std::exchange(program_errors_[kind], text) == text) return;
+      if (!text.empty()) node().ports.log->write(severity::event, group_name_ + ": " + text);
+      publish();
+    });
+  }
+
+  /// Tells the group whether a takeover would lack a program, and returns a warning for each hook
+  /// that lacks one.
+  std::vector<notice> report_programs() {
+    constexpr auto next_step =
+        "install the program and make it executable, or correct the table [hook]";
+    std::vector<notice> notices;
+    obstacle found;
+    for (const auto& [kind, error] : program_errors_) {
+      if (error.empty()) continue;
+      notices.push_back({error, next_step, /*is_warning=*/true});
+      if (kind == hook_kind::active) found = {obstacle_kind::address, error, next_step};
+      if (kind == hook_kind::fence) found = {obstacle_kind::fence, error, next_step};
+    }
+    tell_group(hook_obstacle_changed{std::move(found)});
+    return notices;
   }
 
   void on_check_changed(const check_changed& change) {
@@ -165,7 +201,7 @@ class hook_runner final : public node_actor {
     const auto hook = "the hook " + to_string(wanted->kind);
     const auto text = is_failing ? hook + " fails on " + node().name + ": " + schedule_.last_error()
                                  : hook + " has not ended yet";
-    std::vector<notice> notices;
+    auto notices = report_programs();
     if (is_failing)
       notices.push_back(
           {text, "repair the hook, which is retried; its output is in the log of " + node().name});
@@ -182,7 +218,9 @@ class hook_runner final : public node_actor {
   }
 
   std::string group_name_;
+  bool is_witness_;
   hooks_and_checks guard_;
+  std::map<hook_kind, std::string> program_errors_;  ///< Empty for a program that was found.
   rules::hook_schedule schedule_;
   /// For each check that has a result, the failure or an empty string.
   std::map<std::string, std::string> check_errors_;

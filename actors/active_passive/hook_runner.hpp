@@ -10,6 +10,9 @@
 /// `active` also by workload_changed and hook_progress. At a shutdown, the actor completes the hook
 /// that is due, without retries.
 ///
+/// The actor also looks for the hooks' programs every few seconds. It reports a missing one by a
+/// notice, and that of `fence` or `active` also by hook_obstacle_changed.
+///
 /// The group waits for no hook except `fence`, which runs beside the other hooks.
 
 #include "actors/active_passive/group.hpp"
@@ -36,6 +39,9 @@ class hook_executor {
   /// Starts a hook without blocking, and runs `on_done` in the context of `receiver` when the hook
   /// has ended, or has been killed after its timeout. A fence does not wait for other hooks.
   virtual void run(const hook_call& call, caf::actor receiver, callback on_done) = 0;
+  /// Looks for the program of a hook without running it or blocking. `on_done` receives why the
+  /// program could not be started, or an empty string.
+  virtual void find_program(hook_kind kind, caf::actor receiver, callback on_done) = 0;
 };
 
 /// The health checks and the hooks of one node.

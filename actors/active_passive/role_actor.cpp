@@ -420,6 +420,7 @@ caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
        [this](const epoch_promised& promise) {
          view().highest_epoch = std::max(view().highest_epoch, promise.epoch);
        },
+       [this](const hook_obstacle_changed& update) { view().hook_obstacle = update.current; },
        [this](const takeover_command& command) { on_takeover_command(command); },
        [this](handover_command) { on_handover_command(); },
        [this](const address_notification& notice) { on_address_event(notice.event); },

@@ -118,6 +118,7 @@ obstacle takeover_rules::standby_obstacle() const {
     return found;
   const auto waiting = startup_obstacle();
   if (waiting && view_.fence_error.empty()) return waiting;
+  if (view_.hook_obstacle && view_.fence_error.empty()) return view_.hook_obstacle;
   if (!view_.acquire_error.empty() && group_.selector_name.empty())
     return {obstacle_kind::address, "the last takeover failed: " + view_.acquire_error,
             "repair the interface, and restart the node"};
@@ -134,7 +135,8 @@ obstacle takeover_rules::standby_obstacle() const {
 }
 
 bool takeover_rules::is_reluctant() const {
-  if (view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty() || lease_obstacle({}))
+  if (view_.backoff.is_backing_off(now_) || !view_.acquire_error.empty() || view_.hook_obstacle ||
+      lease_obstacle({}))
     return true;
   // The active node accounts for itself in a handover. After its failure, any successor must fence.
   const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());

@@ -28,7 +28,7 @@ int take_over(const config& settings, const std::string& node, bool without_fenc
 /// Sends a POST request for `path` to the admin API of `node`. Returns exit_usage if the node is
 /// not configured or has no admin address.
 int post_to_node(const config& settings, const std::string& node, const std::string& path);
-/// Prints the addresses and nodes of a valid configuration.
+/// Prints the addresses and nodes of a valid configuration, and warns of hooks without a program.
 int print_config_summary(const config& settings);
 
 }  // namespace guard

@@ -59,6 +59,12 @@ void read_vip(const toml_reader& file, config& out) {
       *from, out.safety == safety::heartbeat || !out.hooks.fence.empty());
   out.preempt = from->boolean_or("preempt", false);
   out.kernel_lifetime_s = static_cast<unsigned>(from->integer_or("kernel_lifetime_s", 0, 3600, 2));
+  for (const auto* key : {"lease_ms", "drift_ppm"})
+    if (out.safety != safety::lease && from->has(key))
+      from->fail(key, "has no effect without a lease; set safety = \"lease\", or remove this key");
+  for (const auto* key : {"preempt_delay_ms", "flap_max", "flap_window_s"})
+    if (!out.preempt && from->has(key))
+      from->fail(key, "has no effect without preemption; set preempt = true, or remove this key");
   if (timing.lease < 3 * timing.heartbeat)
     from->fail("lease_ms",
                "must be at least three times heartbeat_ms, so that two renewals may fail");
@@ -85,10 +91,16 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
   const auto from = file.table("hook");
   if (!from) return;
   from->allow_only({"active", "passive", "fault", "fence", "timeout_ms"});
-  out.active = from->strings_or("active", {});
-  out.passive = from->strings_or("passive", {});
-  out.fault = from->strings_or("fault", {});
-  out.fence = from->strings_or("fence", {});
+  const auto read_command = [&](const char* key) {
+    auto command = from->strings_or(key, {});
+    if (from->has(key) && (command.empty() || command.front().empty()))
+      from->fail(key, "names no program; add one, or remove this key");
+    return command;
+  };
+  out.active = read_command("active");
+  out.passive = read_command("passive");
+  out.fault = read_command("fault");
+  out.fence = read_command("fence");
   out.timeout = read_ms(*from, "timeout_ms", out.timeout);
 }
 

@@ -1,13 +1,34 @@
 #include "apps/guard/hook_commands.hpp"
 
+#include <cstdlib>
+#include <filesystem>
 #include <memory>
+#include <sstream>
 #include <sys/wait.h>
+#include <unistd.h>
 #include <utility>
 
 namespace guard {
 
 using understudy::active_passive::hook_call;
 using understudy::active_passive::hook_kind;
+
+std::string program_error(const std::string& program) {
+  std::error_code ignored;
+  const auto is_executable = [&](const std::filesystem::path& file) {
+    return std::filesystem::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
+  };
+  if (program.find('/') != std::string::npos) {
+    if (is_executable(program)) return {};
+    return program +
+           (std::filesystem::exists(program, ignored) ? " is not executable" : " does not exist");
+  }
+  const char* variable = std::getenv("PATH");
+  std::istringstream directories{variable != nullptr ? variable : "/bin:/usr/bin"};
+  for (std::string each; std::getline(directories, each, ':');)
+    if (is_executable(std::filesystem::path{each} / program)) return {};
+  return "no directory of PATH has a program " + program;
+}
 
 hook_commands::hook_commands(const config& settings, std::string node)
     : hooks_(settings.hooks), node_(std::move(node)) {
@@ -31,6 +52,16 @@ std::set<hook_kind> hook_commands::configured() const {
        {hook_kind::active, hook_kind::passive, hook_kind::fault, hook_kind::fence})
     if (!arguments_of(kind).empty()) kinds.insert(kind);
   return kinds;
+}
+
+// On a lane without hooks, so that a file system that hangs delays none of them.
+void hook_commands::find_program(hook_kind kind, caf::actor receiver, callback on_done) {
+  auto error = std::make_shared<std::string>();
+  executor_.run(
+      understudy::lane::sync,
+      [program = arguments_of(kind).front(), error] { *error = program_error(program); },
+      std::move(receiver),
+      understudy::task{[error, on_done = std::move(on_done)] { on_done(*error); }});
 }
 
 // The event, the epoch and the reason are appended as arguments. Environment variables provide the

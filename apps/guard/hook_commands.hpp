@@ -11,6 +11,10 @@
 
 namespace guard {
 
+/// Returns why `program`, a path or a name in PATH, could not be started, or an empty string.
+/// Blocks on the file system.
+std::string program_error(const std::string& program);
+
 class hook_commands final : public understudy::active_passive::hook_executor {
  public:
   /// Runs the hooks of `settings` for the node with the name `node`.
@@ -18,6 +22,8 @@ class hook_commands final : public understudy::active_passive::hook_executor {
 
   void run(const understudy::active_passive::hook_call& call, caf::actor receiver,
            callback on_done) override;
+  void find_program(understudy::active_passive::hook_kind kind, caf::actor receiver,
+                    callback on_done) override;
   /// Returns the hooks that have a command.
   std::set<understudy::active_passive::hook_kind> configured() const;
   /// Waits for the running hooks. No hook may be started afterwards.

@@ -5,6 +5,7 @@
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/output.hpp"
 #include "apps/guard/commands.hpp"
+#include "apps/guard/hook_commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
 #include "runtime/printable.hpp"
@@ -229,6 +230,15 @@ int print_config_summary(const config& settings) {
     addresses += (addresses.empty() ? "" : ", ") + to_string(each);
   understudy::print_line("{} is valid: {} on one of the nodes {}", settings.cluster.file,
                          addresses.empty() ? "no addresses, only the hooks" : addresses, names);
+  // Only a warning, because the file may be meant for other machines.
+  const auto look_for = [](const char* key, const std::vector<std::string>& command) {
+    if (const auto error = command.empty() ? "" : program_error(command.front()); !error.empty())
+      understudy::print_line("warning: hook.{} cannot run on this machine: {}", key, error);
+  };
+  look_for("active", settings.hooks.active);
+  look_for("passive", settings.hooks.passive);
+  look_for("fault", settings.hooks.fault);
+  look_for("fence", settings.hooks.fence);
   return exit_ok;
 }
 

@@ -100,6 +100,9 @@ struct group_tracker {
   std::optional<sent_handover> unconfirmed_handover;
   /// Why fencing has failed. Cleared once a node is active.
   std::string fence_error;
+  /// While `fence_error` is set: the delay after the last failure, and the time of the next try.
+  duration fence_backoff{};
+  time_point fence_retry_at{};
   obstacle hook_obstacle;  ///< See hook_obstacle_changed.
   /// Why the last attempt to add the virtual IPs has failed, or empty.
   std::string acquire_error;

@@ -18,6 +18,7 @@ class ineligible_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
+    had_fault_ = transition_reason() != group().pending_checks;
     auto behavior = serve_role();
     check_eligibility();  // The cause may have cleared during the role change.
     if (!is_ending()) schedule_conflict_probe();
@@ -30,8 +31,11 @@ class ineligible_actor final : public role_base {
       broadcast_heartbeat(farewell::stopped);
       return quit();  // The node is shutting down, so no role follows.
     }
-    if (view().ineligible_reason().empty())
-      transition_to(role::passive, "the node is eligible again");
+    const auto cause = view().ineligibility().kind;
+    if (cause == obstacle_kind::none)
+      return transition_to(role::passive,
+                           had_fault_ ? "the node is eligible again" : "the node started");
+    had_fault_ = had_fault_ || cause != obstacle_kind::checks_pending;
   }
 
   void on_conditions_changed() override { check_eligibility(); }
@@ -52,6 +56,8 @@ class ineligible_actor final : public role_base {
       });
     });
   }
+
+  bool had_fault_ = true;  ///< False if the node has only waited for its first checks.
 };
 
 }  // namespace

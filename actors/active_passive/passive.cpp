@@ -86,7 +86,9 @@ class passive_actor final : public role_base {
       observed.left_at = view().peer_released_at;
     }
     return std::max({rules::takeover_deadline(observed, pace, own_rank()),
-                     view().campaign_not_before, defer_to_candidates_until()});
+                     view().campaign_not_before,
+                     view().fence_error.empty() ? time_point{} : view().fence_retry_at,
+                     defer_to_candidates_until()});
   }
 
   bool is_blocked() {
@@ -109,7 +111,7 @@ class passive_actor final : public role_base {
   void become_candidate() {
     const auto* active = last_active(view());
     role_handoff handoff;
-    std::string reason = "no node is active";
+    std::string reason = "no node was active";
     if (active != nullptr) {
       const auto& [id, peer] = *active;
       const auto& name = node().name_of(id);

@@ -317,7 +317,11 @@ void role_base::on_takeover_command(const takeover_command& command) {
 
 void role_base::record_fence(const fence_ended& outcome) {
   view().is_fencing = false;
-  view().fence_error = outcome.error;
+  const auto first = timing().heartbeat_timeout();
+  const bool is_repeated = !std::exchange(view().fence_error, outcome.error).empty();
+  view().fence_backoff = std::min(is_repeated ? view().fence_backoff * 2 : first,
+                                  std::max(first, timing().hook_timeout) * 2);
+  view().fence_retry_at = now() + view().fence_backoff;
   // A victim that was heard with a new nonce may have restarted after the fence.
   if (auto& peer = view().peers[outcome.victim];
       outcome.error.empty() && peer.nonce == outcome.victim_nonce) {

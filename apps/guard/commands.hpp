@@ -25,6 +25,8 @@ int hand_over(const config& settings);
 /// true, the node regards its silent peers as fenced. Returns exit_failed if another node is
 /// active, or if `node` does not become active.
 int take_over(const config& settings, const std::string& node, bool without_fence);
+/// Turns the maintenance mode of `node` on or off. Warns if that leaves no node active.
+int set_maintenance(const config& settings, const std::string& node, bool enabled);
 /// Sends a POST request for `path` to the admin API of `node`. Returns exit_usage if the node is
 /// not configured or has no admin address.
 int post_to_node(const config& settings, const std::string& node, const std::string& path);

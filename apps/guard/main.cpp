@@ -67,7 +67,7 @@ int dispatch(const understudy::command_parser& parser, cli_options& cli) {
   if (parser.is_selected("takeover"))
     return guard::take_over(*settings, cli.node, cli.without_fence);
   if (parser.is_selected("maintenance"))
-    return guard::post_to_node(*settings, cli.node, "/api/v1/maintenance/" + cli.maintenance);
+    return guard::set_maintenance(*settings, cli.node, cli.maintenance == "on");
   return guard::print_config_summary(*settings);
 }
 

@@ -82,6 +82,7 @@ class node_report {
 
   std::string reason() const {
     if (group().hasObstacle()) return obstacle();
+    if (is_active()) return std::string{"took over: "} + group().getReason().cStr();
     return group().getRole() == Role::PASSIVE ? "ready to take over" : group().getReason().cStr();
   }
 
@@ -204,6 +205,22 @@ int take_over(const config& settings, const std::string& name, bool without_fenc
   return understudy::report_failure(
       name + " has not taken over" + (obstacle.empty() ? "" : ": " + obstacle) +
       ", and this command has no further effect; run guard status to see the next step");
+}
+
+int set_maintenance(const config& settings, const std::string& name, bool enabled) {
+  const auto* node = settings.cluster.find_node(name);
+  const bool steps_down = enabled && node != nullptr && node_report{settings, *node}.is_active();
+  const auto exit_code =
+      post_to_node(settings, name, enabled ? "/api/v1/maintenance/on" : "/api/v1/maintenance/off");
+  const auto has_moved = [&] {
+    const auto* current = find_active_node(settings);
+    return current != nullptr && current != node;
+  };
+  if (exit_code == exit_ok && steps_down && !await(handover_timeout, has_moved))
+    understudy::print_line(
+        "warning: {} is in maintenance, and no node is active now; run guard status to see why",
+        name);
+  return exit_code;
 }
 
 int post_to_node(const config& settings, const std::string& name, const std::string& path) {

@@ -85,17 +85,19 @@ void standby_report::compare_timing(node_id peer, const peer_timing& advertised)
   if (!group_->reports_obstacles || !group_->selector_name.empty()) return;
   const auto current = differing_key(*group_, advertised);
   if (std::exchange(differing_keys_[peer], current) == current) return;
+  const auto describe = [this](node_id other, std::string_view key) {
+    return "the files of " + node_->name + " and " + node_->name_of(other) + " differ in " +
+           std::string{key};
+  };
+  if (!current.empty()) log_event(describe(peer, current));
   std::vector<notice> notices;
-  for (const auto& [id, key] : differing_keys_) {
-    if (key.empty()) continue;
-    const std::string other = node_->name_of(id);
-    notices.push_back(
-        {.reason = "the files of " + std::min(node_->name, other) + " and " +
-                   std::max(node_->name, other) + " differ in " + std::string{key},
-         .next_step = "give all nodes the same file, and restart those that still use another",
-         .is_warning = key != safety_key});
-    if (id == peer) log_event(notices.back().reason);
-  }
+  // Both nodes of a pair see the difference, and the verdict should name it once.
+  for (const auto& [id, key] : differing_keys_)
+    if (!key.empty() && node_->name < node_->name_of(id))
+      notices.push_back(
+          {.reason = describe(id, key),
+           .next_step = "give all nodes the same file, and restart those that still use another",
+           .is_warning = key != safety_key});
   node_->notices->replace(timing_notice_source(*group_), std::move(notices));
 }
 

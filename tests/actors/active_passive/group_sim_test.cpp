@@ -167,11 +167,14 @@ TEST(ActivePassive, AllNodesAreIneligibleWhileForeignHostHasAddress) {
 
 TEST(ActivePassive, NodeWithDelayedHeartbeatsIsNotTakenForForeignHost) {
   sim_group group{{.seed = test_seed(), .priorities = a_preferred}};
+  const auto mac_of_a =
+      group.tracker().make_manager(group.sim().node("a").context())->mac_address();
   ASSERT_TRUE(group.settles("a"));
   group.sim().node("b").crash();
   group.sim().run_for(1s);
   group.sim().node("b").start();
   // The reply to b's address probe arrives before a's heartbeats.
+  group.tracker().conflicting_host = mac_of_a;
   group.sim().network().clog("a", "b", 90ms);
   group.sim().run_for(5s);
   EXPECT_EQ(group.log_count("in use by a foreign host"), 0u);

@@ -357,5 +357,121 @@ TEST(GuardHooks, WinnerOfASplitBrainRunsActiveAgain) {
   });
 }
 
+TEST(GuardHooks, LoserOfASplitBrainRunsOnlyPassive) {
+  sim_guard group{{.seed = test_seed()}};
+  ASSERT_TRUE(group.serves("a"));
+  group.sim().network().isolate_for({"a"}, 1s);
+  group.sim().run_for(3s);
+  EXPECT_EQ(group["a"].hook_log, "passive active passive");
+  EXPECT_EQ(group.route(), "b");
+}
+
+TEST(GuardHooks, SuccessorRunsActiveOnce) {
+  for (const bool has_fence : {false, true}) {
+    sim_guard group{{.seed = test_seed(), .has_fence = has_fence}};
+    group["a"].hooks[hook_kind::active] = conduct::fails;
+    ASSERT_TRUE(group.serves("b"));
+    EXPECT_EQ(group["b"].hook_log, "passive active");
+  }
+}
+
+TEST(GuardHooks, StandbyWithoutTheProgramOfAHookIsNotReady) {
+  for (const auto kind : {hook_kind::fence, hook_kind::active}) {
+    sim_guard group{{.seed = test_seed(), .has_fence = true}};
+    group["b"].missing_programs = {kind};
+    ASSERT_TRUE(group.serves("a"));
+    EXPECT_THAT(group.status().findings.front().reason,
+                HasSubstr("from a: b: the hook " + to_string(kind) + " cannot run"));
+    group["b"].missing_programs.clear();
+    group.sim().run_for(6s);
+    EXPECT_THAT(group.status().ready, ElementsAre("a", "b"));
+  }
+}
+
+TEST(GuardLease, StandbyThatWasCutOffSupportsTheActiveNodeAgain) {
+  for (const bool restarts : {false, true}) {
+    sim_guard group{with_witness()};
+    ASSERT_TRUE(group.serves("a"));
+    group.sim().network().isolate_for({"b"}, 2s);
+    group.sim().run_for(3s);
+    if (restarts) {
+      group.power_off("b");
+      group.boot("b");
+      group.sim().run_for(50ms);
+    }
+    group.power_off("c");
+    group.sim().run_for(1s);
+    EXPECT_EQ(group.active(), "a");
+    EXPECT_EQ(group["a"].activations, 1u);
+    group.boot("c");
+    group.sim().run_for(1s);
+    group.power_off("a");
+    EXPECT_TRUE(group.sim().run_until([&] { return group["b"].may_be_active; }, 125ms));
+  }
+}
+
+TEST(GuardStart, OverruleEndsWithItsCommand) {
+  sim_guard group{{three_guards, test_seed(), safety::lease, true, false, "", false}};
+  group.boot("a");
+  group.sim().run_for(1s);
+  group.overrule("a", true);
+  group.sim().run_for(10s);
+  group.boot("b");
+  ASSERT_TRUE(group.serves());
+  EXPECT_THAT(group.fenced(), ElementsAre("c"));
+}
+
+TEST(GuardStart, PermissionToFenceEndsWithItsCommand) {
+  sim_guard group{{.seed = test_seed(), .has_fence = true, .auto_start = false}};
+  group["a"].hooks[hook_kind::fence] = conduct::fails;
+  group.boot("a");
+  group.sim().run_for(1s);
+  group.overrule("a");
+  group.sim().run_for(10s);
+  EXPECT_THAT(group.status().text(), HasSubstr("a: fencing b failed"));
+  group["a"].hooks.clear();
+  EXPECT_FALSE(group.serves("a"));
+}
+
+TEST(GuardFence, BacksOffWhileItFails) {
+  sim_guard group{{.seed = test_seed(), .has_fence = true}};
+  ASSERT_TRUE(group.serves("a"));
+  group["b"].hooks[hook_kind::fence] = conduct::fails;
+  group.power_off("a");
+  group.sim().run_for(10s);
+  EXPECT_LE(group["b"].fence_runs, 11u);
+  group["b"].hooks.clear();
+  EXPECT_TRUE(group.serves("b", 3s));
+}
+
+TEST(GuardTakeover, RollingChangeOfTheHeartbeatFencesNobody) {
+  sim_guard group{{.seed = test_seed(), .has_fence = true}};
+  ASSERT_TRUE(group.serves("a"));
+  for (const auto* node : {"b", "a"}) {
+    ASSERT_TRUE(group.sim().node(node).stop());
+    group[node].heartbeat = 150ms;
+    group.boot(node);
+    group.sim().run_for(2s);
+    group.send("a", active_passive::handover_command{});
+    ASSERT_TRUE(group.serves("b", 5s, 2s));
+    const auto seen = group.status();
+    EXPECT_EQ(seen.level(), health_level::healthy);
+    EXPECT_EQ(seen.text().find("differ in heartbeat_ms") != std::string::npos, *node == 'b');
+  }
+  EXPECT_THAT(group.fenced(), IsEmpty());
+}
+
+TEST(GuardTakeover, StandbyRemembersTheEpochThatItHasHeard) {
+  sim_guard group{{.seed = test_seed()}};
+  ASSERT_TRUE(group.serves("a"));
+  group.send("a", active_passive::handover_command{});
+  ASSERT_TRUE(group.serves("b"));
+  for (const auto* node : {"a", "b"}) group.power_off(node);
+  group.sim().run_for(1s);
+  group.boot("a");
+  ASSERT_TRUE(group.serves("a"));
+  EXPECT_GT(group["a"].active_epoch, group["b"].active_epoch);
+}
+
 }  // namespace
 }  // namespace understudy::test

@@ -1,10 +1,11 @@
 // A random sweep of `guard` in the simulator. Each seed draws a group and about half of the kinds
-// of faults, and runs four phases. sim_guard.hpp lists the checks that run after every event.
+// of faults, and runs five phases. sim_guard.hpp lists the checks that run after every event.
 // 1. Faults come and go.
 // 2. The nodes and the network recover, but bad disks, checks and hooks stay. The verdict must
 //    report them, the address must move to a node whose hook works, and nobody may be fenced.
 // 3. The active node loses power. A standby that was reported as ready must take over.
 // 4. All faults end. The provider must route to the one active node, and the verdict is healthy.
+// 5. Another node than the active one loses power. The active node must keep the address.
 //
 // UNDERSTUDY_SWARM_SECONDS runs fresh seeds for that time. UNDERSTUDY_SEED replays one seed.
 #include "runtime/posix/live_random.hpp"
@@ -49,6 +50,7 @@ class guard_trial {
     watch_failing_hooks();
     check_standby();
     heal_and_check_route();
+    check_loss_of_other_node();
   }
 
  private:
@@ -153,6 +155,10 @@ class guard_trial {
   void change_fence(const std::string& node) {
     group_[node].hooks[hook_kind::fence] = some_conduct();
   }
+  /// Takes effect at the node's next start. The lease lasts at least three heartbeats.
+  void change_heartbeat(const std::string& node) {
+    group_[node].heartbeat = any_of<duration>({5ms, 20ms, 30ms});
+  }
   void hand_over(const std::string& node) { group_.send(node, active_passive::handover_command{}); }
   /// The operator vouches for the other nodes only if they are really down.
   void overrule(const std::string& node) {
@@ -169,7 +175,7 @@ class guard_trial {
           &guard_trial::isolate, &guard_trial::cut, &guard_trial::disturb_network,
           &guard_trial::pull_cable, &guard_trial::change_disk, &guard_trial::change_check,
           &guard_trial::change_hook, &guard_trial::change_fence, &guard_trial::hand_over,
-          &guard_trial::overrule})
+          &guard_trial::overrule, &guard_trial::change_heartbeat})
       if (random().bernoulli(0.5)) kinds.push_back(each);
     for (const auto& node : nodes()) {
       group_[node].hook_time_max = any_of<duration>({5ms, 100ms, 900ms});
@@ -309,6 +315,17 @@ class guard_trial {
       if (tries == 20) fail("the verdict does not become healthy");
       sim().run_for(1s);
     }
+  }
+
+  void check_loss_of_other_node() {
+    const auto active = group_.active();
+    if (group_.options().preempt && active != nodes().front()) return;
+    auto others = nodes();
+    std::erase(others, active);
+    const auto lost = any_of(others);
+    group_.power_off(lost);
+    if (sim().run_until([&] { return group_.active() != active; }, 500ms))
+      fail(active + " has lost the address, although only " + lost + " has stopped");
   }
 
   [[noreturn]] void fail(const std::string& what) {

@@ -91,6 +91,23 @@ lease_ledger granted_to_a() {
   return ledger;
 }
 
+TEST(LeaseRenewal, NeedsADurablePromiseAndCannotEndANewerGrant) {
+  const node_id holder{1};
+  const node_id other{2};
+  const auto renewal = lease_purpose::renewal;
+  const lease_grant old{{1}, holder};
+  lease_ledger ledger{{{3}, other}, at(0s), 100ms};
+  EXPECT_EQ(ledger.evaluate(old, at(50ms), renewal), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate(old, at(1s), renewal), grant_decision::persist_first);
+  ASSERT_EQ(ledger.promise_for(old), (lease_grant{{4}, holder}));
+  ledger.on_persisted({{4}, holder});
+  EXPECT_EQ(ledger.evaluate(old, at(1s)), grant_decision::rejected);
+  EXPECT_EQ(ledger.evaluate({{4}, holder}, at(1s)), grant_decision::granted);
+  EXPECT_EQ(ledger.evaluate(old, at(1010ms), renewal), grant_decision::granted);
+  ledger.release(old);
+  EXPECT_EQ(ledger.holder(at(1050ms)), holder);
+}
+
 TEST(LeaseLedger, PersistsGrantBeforeGranting) {
   lease_ledger ledger{{}, at(0s), 100ms};
   EXPECT_EQ(ledger.evaluate(for_a, at(1s)), grant_decision::persist_first);

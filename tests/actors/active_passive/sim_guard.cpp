@@ -60,6 +60,12 @@ class sim_guard::machine_ports final : public prober, public active_passive::hoo
                   }});
   }
 
+  void find_program(hook_kind kind, caf::actor receiver, callback on_done) override {
+    clock_->after(1ms, std::move(receiver), task{[&host = owner_[name_], kind, on_done] {
+                    on_done(host.missing_programs.contains(kind) ? "no such file" : "");
+                  }});
+  }
+
  private:
   sim_guard& owner_;
   std::string name_;
@@ -124,6 +130,7 @@ active_passive::group sim_guard::make_group(const node_ptr& node) {
   result.safety = options_.safety;
   if (options_.has_fence || options_.safety == active_passive::safety::heartbeat)
     result.timing.startup_listen = listen_time;
+  result.timing.heartbeat = machines_.at(node->name).heartbeat;
   result.timing.give_way_backoff = first_backoff;
   result.priority =
       static_cast<unsigned>(options_.nodes.end() - std::ranges::find(options_.nodes, node->name));
@@ -131,7 +138,9 @@ active_passive::group sim_guard::make_group(const node_ptr& node) {
   result.witness = node->name == options_.witness;
   if (!options_.witness.empty()) result.witnesses = {node_id_of(options_.witness)};
   if (!result.witness) result.vip = std::make_shared<watched_addresses>(*this, node);
-  result.on_activation = [this, name = node->name](const auto&) { check_activation(name); };
+  result.on_activation = [this, name = node->name](const auto& started) {
+    check_activation(name, started.epoch);
+  };
   result.node_table = std::make_shared<node_status_table>();
   return result;
 }
@@ -175,8 +184,12 @@ std::uint64_t sim_guard::frames_received(const std::string& node) {
   return count;
 }
 
-void sim_guard::check_activation(const std::string& node) {
+void sim_guard::check_activation(const std::string& node, epoch current) {
   auto& host = machines_.at(node);
+  for (const auto& [name, other] : machines_)
+    if (options_.safety == active_passive::safety::lease && other.active_epoch >= current)
+      violation_ = node + " became active in an epoch that is not above that of " + name;
+  host.active_epoch = current;
   for (const auto& [name, other] : machines_)
     if (options_.has_fence && name != node && other.may_be_active)
       violation_ = node + " became active, although " + name + " may be active and is not fenced";
@@ -194,6 +207,7 @@ void sim_guard::check_hook(const std::string& node, const hook_call& call) {
     if (frames_received(node) == host.current.frames_before && !host.current.is_overruled)
       violation_ = node + " fences " + call.victim + " without having heard a peer";
     if (call.victim == options_.witness) violation_ = node + " fences the witness";
+    ++host.fence_runs;
     return;
   }
   if (std::exchange(host.current.last_hook, call.kind) != call.kind)

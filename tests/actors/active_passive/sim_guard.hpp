@@ -7,7 +7,8 @@
 /// - With `fence`, no node becomes active while another may be active and has not been fenced.
 /// - A node that has received nothing since its start fences nobody, unless an operator allows it.
 ///   Without `fence` and a lease, it does not become active before its listening time has passed.
-/// - With a lease, two nodes never hold the address at once.
+/// - With a lease, two nodes never hold the address at once, and each activation has a higher
+/// epoch.
 /// - No hook runs before the first result of the check, `fault` runs only after a fault, and the
 ///   hooks of one node do not overlap.
 /// - No role supervisor crashes.
@@ -20,6 +21,7 @@
 
 #include <chrono>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -61,9 +63,13 @@ class sim_guard {
     conduct check = conduct::works;
     std::map<active_passive::hook_kind, conduct> hooks;
     duration hook_time_max = std::chrono::milliseconds{5};
+    duration heartbeat = active_passive::group_timing{}.heartbeat;  ///< Read at each start.
+    std::set<active_passive::hook_kind> missing_programs;
     /// True from an activation until the release, the loss of power, or the next start.
     bool may_be_active = false;
     std::size_t activations = 0;
+    std::size_t fence_runs = 0;
+    epoch active_epoch;    ///< The epoch of the last activation.
     std::string hook_log;  ///< The names of the started hooks, separated by spaces.
     process current;
   };
@@ -117,7 +123,7 @@ class sim_guard {
 
   caf::actor start_process(caf::actor_system& system, const node_ptr& node);
   active_passive::group make_group(const node_ptr& node);
-  void check_activation(const std::string& node);
+  void check_activation(const std::string& node, epoch current);
   void check_hook(const std::string& node, const active_passive::hook_call& call);
   void take_effect(const std::string& node, const active_passive::hook_call& call);
   std::uint64_t frames_received(const std::string& node);

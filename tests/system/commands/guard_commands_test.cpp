@@ -34,6 +34,28 @@ TEST_F(GuardCommands, CheckAcceptsValidConfiguration) {
   EXPECT_EQ(checked.output, file + " is valid: 10.0.0.100/24 on one of the nodes a, b\n");
 }
 
+TEST_F(GuardCommands, CheckWarnsOfHooksWithoutAProgram) {
+  std::ofstream{file, std::ios::app} << "[hook]\npassive = [\"sh\"]\nactive = [\"/no/such\"]\n"
+                                     << "fence = [\"" << file << "\"]\n";
+  const auto checked = run({"check", "--config", file});
+  EXPECT_EQ(checked.code, 0);
+  EXPECT_THAT(checked.output,
+              HasSubstr("hook.active cannot run on this machine: /no/such does not exist"));
+  EXPECT_THAT(checked.output, HasSubstr("web.toml is not executable"));
+  EXPECT_THAT(checked.output, testing::Not(HasSubstr("hook.passive")));
+}
+
+TEST_F(GuardCommands, CheckRefusesKeysWithoutEffect) {
+  for (const auto& [line, error] : {std::pair{"lease_ms = 5000", "vip.lease_ms: has no effect"},
+                                    {"preempt_delay_ms = 5", "vip.preempt_delay_ms: has no effect"},
+                                    {"[hook]\nfence = []", "hook.fence: names no program"}}) {
+    std::ofstream{file} << "[cluster]\nname = \"web\"\n[vip]\naddresses = []\n" << line << "\n";
+    const auto checked = run({"check", "--config", file});
+    EXPECT_EQ(checked.code, 2);
+    EXPECT_THAT(checked.output, HasSubstr(error));
+  }
+}
+
 TEST_F(GuardCommands, ReportUnknownOrUnreachableNode) {
   for (const auto& arguments :
        std::vector<std::vector<std::string>>{{"maintenance", "--config", file, "--node", "x", "on"},

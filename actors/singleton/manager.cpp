@@ -1,16 +1,21 @@
 #include "actors/singleton/manager.hpp"
 
+#include <understudy/config.hpp>
+
 #include "actors/active_passive/roles.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/singleton/instance.hpp"
 #include "actors/singleton/keys.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/application_observer.hpp"
+#include "runtime/printable.hpp"
+#include "runtime/service/execute.hpp"
 #include "runtime/supervision/restart_report.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace understudy::singletons {
@@ -20,6 +25,36 @@ namespace {
 using active_passive::workload_state;
 
 constexpr restart_policy instance_restarts{};
+
+/// Returns true if `node` has a higher priority than all other nodes.
+bool is_preferred(const node_context& node) {
+  const auto view = node.view();
+  const auto priority = [&](node_id each) {
+    const auto found = view->priorities.find(each);
+    return found == view->priorities.end() ? node_config{}.priority : found->second;
+  };
+  return view->nodes.size() > 1 && std::ranges::all_of(view->nodes, [&](const peer& other) {
+           return other.id == node.id || priority(other.id) < priority(node.id);
+         });
+}
+
+std::string warning_source(const std::string& singleton) {
+  return "preferred node of " + singleton;
+}
+
+/// Once the singleton works elsewhere, the cluster is healthy. The preferred node will try again,
+/// however, and so keeps a warning until then. A node that is no longer preferred never tries, so
+/// the warning also expires, after the longest backoff of a node that has given way.
+void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
+  if (!is_preferred(node)) return;
+  node.notices->replace(warning_source(next.child),
+                        {{.reason = next.child + " has failed on its preferred node " + node.name +
+                                    ": " + cut_rejection_text(printable(next.reason)),
+                          .next_step = "remove the cause; each further attempt on " + node.name +
+                                       " ends the instance that runs on another node",
+                          .is_warning = true,
+                          .expires_at = node.ports.clock->now() + std::chrono::minutes{6}}});
+}
 
 void run_completion(const manager::completion& to, const status& result) {
   if (to.receiver) post(to.receiver, task{[callback = to.callback, result] { callback(result); }});
@@ -97,6 +132,7 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
   // The cause of earlier failures may be gone, and a move would cost a working instance its data.
   report_to_group(workload_state::working);
+  node().notices->replace(warning_source(singleton_.name), {});
   const auto origin_suffix = from.is_none() ? "" : " from " + node().name_of(from);
   node().ports.log->write(severity::event,
                           singleton_.name + ": instance started on " + node().name + ", epoch " +
@@ -167,8 +203,10 @@ void manager::on_instance_crashed(const std::string& reason) {
   if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
   if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
     supervision::report_crash_loop(node(), next, instance_restarts);
-  if (supervision::is_crash_loop(attempt) && !mutant(bug::failing_singleton_stays))
+  if (supervision::is_crash_loop(attempt) && !mutant(bug::failing_singleton_stays)) {
+    warn_on_preferred_node(node(), next);
     report_to_group(workload_state::keeps_failing, "the instance keeps failing");
+  }
   after(next.delay, [this, generation = generation_] {
     if (generation == generation_ && lease_ && lease_->is_valid(now()) && !instance_)
       start_instance(start_reason::restart, node().id);

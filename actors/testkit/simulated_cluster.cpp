@@ -78,6 +78,13 @@ partitioning first_service_partitioning(const app& application, std::uint32_t pa
                                       : make_partitioning(application.services.front(), partitions);
 }
 
+void require_actor(const std::map<std::string, bool>& actors, const std::string& name) {
+  if (actors.contains(name)) return;
+  std::string known;
+  for (const auto& each : actors) known += (known.empty() ? "; it has " : ", ") + each.first;
+  throw std::invalid_argument{"the program has no actor named " + name + known};
+}
+
 /// Runs one attempt of an effect on the probe `target`.
 void run_on_probe(detail::probe_state& target, const detail::handler_info& handler,
                   detail::invocation& run) {
@@ -152,6 +159,10 @@ cluster_config simulated_config(const std::string& service, const cluster_option
     node.is_witness = config.nodes.size() + options.witnesses > options.nodes;
     if (options.priorities.contains(name)) node.priority = options.priorities.at(name);
   }
+  for (const auto& [name, priority] : options.priorities)
+    if (config.find_node(name) == nullptr)
+      throw std::invalid_argument{"priorities names " + name + ", but the nodes are a to " +
+                                  config.nodes.back().name};
   if (!service.empty())
     config.services.push_back(
         {.name = service,
@@ -481,6 +492,13 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
 }
 
 std::string simulated_cluster::singleton_node(std::string_view singleton) const {
+  // An upgrade may have added the singleton.
+  const auto is_known_to = [&](const std::string& name) {
+    const auto& context = sim_.node(name).context();
+    return context && context->entity_host && context->entity_host->find_actor(singleton);
+  };
+  if (instruments_ && std::ranges::none_of(sim_.nodes(), is_known_to))
+    require_actor(actors_, std::string{singleton});
   for (const auto& name : sim_.nodes())
     if (std::ranges::count(running_actors(sim_.node(name)), singleton) > 0) return name;
   return {};
@@ -498,6 +516,9 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
 
 void simulated_cluster::run_safety_phase() {
   auto faults = plan_;
+  for (const auto& each : faults.faults)
+    if (instruments_ && !each.actor.empty() && !each.actor.starts_with("frontend "))
+      require_actor(actors_, each.actor);
   operator_->take_node_changes(faults);
   sim_.play(std::move(faults));
   sim_.run_for(plan_.length);

@@ -4,6 +4,7 @@
 
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/crash_ledger.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/event_queue.hpp"
@@ -19,6 +20,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <stdexcept>
 #include <utility>
 
 namespace understudy::sim {
@@ -370,7 +372,11 @@ std::vector<std::string> running_actors(const node& target) {
 }
 
 bool crash_actor(node& target, std::string_view name) {
-  if (target.paused() || std::ranges::count(running_actors(target), name) == 0) return false;
+  const bool is_running = std::ranges::count(running_actors(target), name) > 0;
+  if (const auto& context = target.context();
+      !is_running && context && context->entity_host && !context->entity_host->find_actor(name))
+    throw std::invalid_argument{target.name() + " has no plain actor named " + std::string{name}};
+  if (!is_running || target.paused()) return false;
   const auto address = target.incarnation_->observer->actors().find(name)->second;
   target.world_.log_event("crash the actor " + std::string{name} + " on " + target.name());
   target.call([&] { kill_now(caf::actor_cast<caf::actor>(address)); });

@@ -149,8 +149,11 @@ TEST(PreferredNode, IsTriedAgainEverMoreRarelyWhileTheSingletonFailsThere) {
   cluster.advance(170s);
   EXPECT_LE(std::ranges::count(cluster.starts, 'c'), 5) << cluster.starts;
   EXPECT_THAT(cluster.starts, Not(HasSubstr("a")));
+  EXPECT_THAT(cluster.status(),
+              HasSubstr("has failed on its preferred node b: the database is down"));
   cluster.broken.clear();
   EXPECT_TRUE(cluster.runs_within(330s, "b"));
+  EXPECT_THAT(cluster.status(), Not(HasSubstr("the database is down")));
 }
 
 TEST(PreferredNode, ChangesWithThePrioritiesOfTheClusterView) {

@@ -246,9 +246,19 @@ TEST(ActorCrash, HitsTheActorAndTheNodeThatAPlanNames) {
   cluster.run_safety_phase();
   EXPECT_EQ(cluster.world().timeline().count("crash the actor"), 1u);
   EXPECT_EQ(ids.count({"b", cluster.node("b").context()->incarnation, 1}), 2u);
-  EXPECT_FALSE(crash_actor(cluster.node("b"), "nobody"));
   EXPECT_FALSE(
       read_fault_plan("[[fault]]\nat = '1s'\nkind = 'kill'\nnodes = ['b']\nactor = 'x'", ""));
+}
+
+TEST(Application, RefusesTheNamesOfActorsAndNodesThatItLacks) {
+  const fault_plan plan{{{1s, {}, fault_kind::crash_actor, {}, 0, "wroker"}}, 2s};
+  simulated_cluster cluster{{.plan = plan}, actor_app(true)};
+  EXPECT_FALSE(crash_actor(cluster.node("b"), "worker")) << "no instance runs yet";
+  EXPECT_THROW(crash_actor(cluster.node("b"), "wroker"), std::invalid_argument);
+  EXPECT_THROW((void)cluster.singleton_node("wroker"), std::invalid_argument);
+  EXPECT_THROW(cluster.run_safety_phase(), std::invalid_argument);
+  EXPECT_THROW((simulated_cluster{{.priorities = {{"z", 2}}}, actor_app(true)}),
+               std::invalid_argument);
 }
 
 TEST(ActorCrash, LeavesTheOtherFaultsOfAPlanUnchanged) {

@@ -98,10 +98,17 @@ void excuses::follow_assignment(group_history& group, const assignment& row,
         kept_until = std::max(kept_until, replica.safe_until);
     group.losses.push_back({{}, loss_cause::recovery, kept_until, now});
   }
-  for (const auto& [node, replica] : group.replicas)
-    if (const auto id = node_id_of(node);
-        group.row.involves(id) && !view.find(id) && row != group.row)
-      add_to(group, node, loss_cause::disk, duration{});  // The node was removed without a drain.
+  // A node that is removed without a drain takes its own writes along. If it is cut off, it still
+  // acknowledges `async` writes after the controller has stopped waiting for them.
+  for (const auto& [node, replica] : group.replicas) {
+    const auto id = node_id_of(node);
+    const bool is_abandoned =
+        !row.involves(id) && view.find(id) && (group.row.involves(id) || running.contains(node)) &&
+        view.find(id)->membership == node_membership::leaving &&
+        world_.timeline().count("hand_over_abandoned service=" + group.service + " peer=" + node);
+    if (is_abandoned || (group.row.involves(id) && !view.find(id) && row != group.row))
+      add_to(group, node, loss_cause::disk, duration{});
+  }
   // A replica that has handed over deletes its files, which may have held the second copy.
   if (!group.is_raft && std::ranges::any_of(group.row.involved_nodes(),
                                             [&](node_id each) { return !row.involves(each); }))

@@ -55,8 +55,10 @@ std::optional<hook_call> hook_schedule::start_next(time_point now) {
 }
 
 void hook_schedule::on_ended(const std::string& error, time_point now) {
-  if (std::exchange(running_, std::nullopt)->is_superseded) return;
-  last_error_ = error;
+  const auto ended = *std::exchange(running_, std::nullopt);
+  // A run for an earlier role says nothing about this role, unless both roles have the same hook.
+  if (ended.kind == wanted_->kind) last_error_ = error;
+  if (ended.is_superseded) return;
   failures_ = error.empty() ? 0 : failures_.value_or(0) + 1;
   if (error.empty()) return;
   auto delay = retry_min_;

@@ -233,6 +233,17 @@ TEST(HookSchedule, RunsOnlyTheHookOfTheLatestRoleAfterTheRunningHook) {
   EXPECT_EQ(schedule.start_next(at(1s))->kind, hook_kind::fault);
 }
 
+TEST(HookSchedule, ReportsTheFailureOfARunFromAnEarlierEpoch) {
+  hook_schedule schedule{1s, 3s};
+  schedule.on_role_changed({"vip", role::active, {1}, ""});
+  ASSERT_TRUE(schedule.start_next(at(0s)));
+  schedule.on_role_changed({"vip", role::passive, {2}, ""});
+  schedule.on_role_changed({"vip", role::active, {3}, ""});
+  schedule.on_ended("exit code 1", at(1s));
+  EXPECT_EQ(schedule.last_error(), "exit code 1");
+  EXPECT_EQ(schedule.start_next(at(1s))->epoch, epoch{3});
+}
+
 TEST(HookSchedule, RetriesWithABoundedBackoff) {
   hook_schedule schedule{1s, 3s};
   schedule.on_role_changed({"vip", role::active, {1}, ""});

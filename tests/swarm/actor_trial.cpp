@@ -136,8 +136,13 @@ void actor_trial::track_disturbances() {
   for (const auto& name : world().nodes()) {
     const auto& host = world().node(name);
     auto& last = disturbances_[name];
-    if (std::exchange(last.is_paused, host.paused()))
-      last.until = last.paused_until = world().now();
+    if (last.paused_since) {
+      last.until = world().now();
+      const auto& chief = *cluster_.config().find_singleton("chief");
+      if (last.until - *last.paused_since > 2 * chief.heartbeat) last.paused_until = last.until;
+    }
+    last.paused_since =
+        host.paused() ? std::optional{last.paused_since.value_or(world().now())} : std::nullopt;
     if (host.running()) last.until = std::max(last.until, host.current_incarnation()->busy_until);
   }
 }
@@ -167,7 +172,7 @@ void actor_trial::check_start(std::size_t index) {
 
 std::string actor_trial::find_late_replacement(const actor_life& last, const actor_life& next) {
   const auto& disturbed = disturbances_[next.node];
-  if (!last.ended_at || last.has_outside_cause || disturbed.is_paused ||
+  if (!last.ended_at || last.has_outside_cause || disturbed.paused_since ||
       has_framework_restarts(next.node) ||
       (next.actor == "chief" ? !is_calm_ : last.process != next.process))
     return {};

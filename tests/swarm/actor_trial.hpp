@@ -37,8 +37,8 @@ class actor_trial {
   /// The last time at which a node's event loop could not run.
   struct disturbance {
     duration until{};
-    duration paused_until{};
-    bool is_paused = false;
+    duration paused_until{};  ///< The end of the last pause that a heartbeat can reveal.
+    std::optional<duration> paused_since;
   };
 
   // Work and faults

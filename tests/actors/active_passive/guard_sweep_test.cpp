@@ -306,6 +306,8 @@ class guard_trial {
       group_[node].check = conduct::works;
       group_[node].hooks.clear();
     }
+    // A slow write that is in progress outlasts the cure, and shows only when it times out.
+    if (had_slow_disk_) sim().run_for(active_passive::group_timing{}.write_time_max);
     start_all();
     sim().run_for(sim_guard::hook_timeout);
     start_all();

@@ -70,8 +70,8 @@ TEST(Scheduler, LogsATakeover) {
   EXPECT_EQ(it.call<Locate>().reply().getEpoch(), 7u);
 }
 
-caf::behavior adder() {
-  return {[](int left, int right) { return left + right; }};
+caf::behavior adder(int fee) {
+  return {[fee](int amount) { return amount + fee; }};
 }
 
 struct accountant : us::actor {
@@ -81,10 +81,10 @@ struct accountant : us::actor {
 
   void start() override {
     child = spawn_child(
-        [](caf::actor_system& system, const caf::actor& /*parent*/) { return system.spawn(adder); },
+        [](caf::actor_system& system, const caf::actor&) { return system.spawn(adder, 1); },
         {[this](int sum) { last_sum = sum; }});
   }
-  void on(Add::Reader add) { child.send(add.getAmount(), 1); }
+  void on(Add::Reader add) { child.send(add.getAmount()); }
 };
 
 TEST(Accountant, GetsTheSumFromItsChild) {

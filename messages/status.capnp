@@ -50,6 +50,9 @@ struct NodeStatus {
     reason @0 :Text;
     nextStep @1 :Text $Json.name("next_step");
     isWarning @2 :Bool $Json.name("is_warning");  # A warning leaves the cluster healthy.
+    code @3 :Text;           # With `nodes` and `values`, lets the receiver merge equal findings.
+    nodes @4 :List(Text);
+    values @5 :List(Text);
   }
 
   struct Usage {

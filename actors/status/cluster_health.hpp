@@ -9,6 +9,7 @@
 #include <understudy/config.hpp>
 
 #include "runtime/cluster/cluster_view.hpp"
+#include "runtime/node/finding.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -81,11 +82,6 @@ struct node_observation {
   /// The node's current status with `per_partition`, or nullopt if the node did not respond.
   std::optional<message::NodeStatus::Reader> status = {};
 };
-
-/// The values are in ascending order of severity.
-enum class health_level { healthy, degraded, unavailable };
-/// Returns "healthy", "degraded" or "unavailable".
-const char* name_of(health_level level);
 
 enum class node_presence {
   up,      ///< The node has reported, or was not asked and sends heartbeats to a reporting node.

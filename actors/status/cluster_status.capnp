@@ -14,7 +14,7 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
   node @2 :Text;             # The node that has collected the reports.
   timeMillis @3 :Int64 $Json.name("time_ms");
   canOperate @4 :Bool $Json.name("can_operate");  # True if the client has the role `operate`.
-  verdict @5 :Finding;       # The first of `findings`.
+  verdict @5 :Finding;       # The most severe of `findings`, with the first one as its cause.
   findings @6 :List(Finding);
   services @7 :List(Service);
   membership @8 :NodeList;
@@ -26,10 +26,12 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
   events @12 :List(Event);
   timeline @13 :List(Phase);
 
-  struct Finding {           # See verdict.hpp.
+  struct Finding {           # See runtime/node/finding.hpp.
     level @0 :Text;          # healthy | degraded | unavailable
     reason @1 :Text;
     nextStep @2 :Text $Json.name("next_step");
+    code @3 :Text;           # Stable, unlike the two texts.
+    nodes @4 :List(Text);    # The nodes that need attention or, for a link, that have noticed the fault.
   }
 
   struct Node {

@@ -115,9 +115,13 @@ void add_notices_of(message::NodeStatus::Builder out, const node_context& node) 
   const auto notices = node.notices->all(node.ports.clock->now());
   if (notices.empty()) return;
   for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
-    each.setReason(notices[i].reason);
-    each.setNextStep(notices[i].next_step);
-    each.setIsWarning(notices[i++].is_warning);
+    const auto& found = notices[i++];
+    each.setReason(found.reason);
+    each.setNextStep(found.next_step);
+    each.setIsWarning(found.level == health_level::healthy);
+    each.setCode(name_of(found.code));
+    write_names(found.nodes, each.initNodes(static_cast<unsigned>(found.nodes.size())));
+    write_names(found.values, each.initValues(static_cast<unsigned>(found.values.size())));
   }
 }
 

@@ -259,7 +259,7 @@ struct ServiceStatus {
     kind @1 :Text;             # voter | learner | witness | learner (witness)
     address @2 :Text;          # The address in the cluster view.
     priority @3 :UInt32 = 1;
-    # The leader election priority in the cluster view. A member with priority 0 never leads.
+    # The leader election priority in the cluster view.
   }
 
   struct Replica {

@@ -106,11 +106,9 @@ class leader_watcher final : public node_actor {
     const auto cluster = node().view();
     const auto* row = cluster->find_assignment(service_, 0);
     auto nodes = row == nullptr ? std::vector<node_id>{} : row->replicas;
-    std::erase_if(nodes, [&, is_raft = has_single_leader()](node_id each) {
+    std::erase_if(nodes, [&](node_id each) {
       const auto* known = cluster->find(each);
-      const auto priority = cluster->priorities.find(each);
-      return known == nullptr || known->is_witness ||
-             (is_raft && priority != cluster->priorities.end() && priority->second == 0);
+      return known == nullptr || known->is_witness;
     });
     return nodes;
   }

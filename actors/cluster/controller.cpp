@@ -60,7 +60,7 @@ void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices
 }
 
 /// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
-/// over, but a recovery may since have removed them, or a restart may have set their priority to 0.
+/// over, but a recovery may since have removed them.
 void add_blocked_departure(const cluster_view& view, std::vector<notice>& notices) {
   const auto node = std::ranges::find_if(
       view.nodes, [](const peer& each) { return each.membership != node_membership::active; });

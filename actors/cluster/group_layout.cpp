@@ -7,9 +7,7 @@
 
 namespace understudy::metadata {
 
-unsigned priority_needed_by(std::string_view name, const cluster_view::placement& group,
-                            const node_table& nodes) {
-  if (group.kind == group_kind::raft) return name == metadata_group_name ? 0 : 1;
+unsigned priority_needed_by(const cluster_view::placement& group, const node_table& nodes) {
   if (group.kind != group_kind::lease || !group.follows.empty()) return 0;
   std::set<unsigned> priorities;
   for (node_index node = 0; node < nodes.size(); ++node)
@@ -24,7 +22,7 @@ group_layout::group_layout(node_table& nodes, std::string_view name,
       group_(group),
       has_user_data_(name != metadata_group_name && group.kind != group_kind::lease),
       has_leaders_(has_user_data_ && group.kind == group_kind::raft),
-      priority_needed_(priority_needed_by(name, group, nodes)),
+      priority_needed_(priority_needed_by(group, nodes)),
       replicas_(group.partitions.size()),
       is_frozen_(group.partitions.size()),
       partitions_of_(nodes.size() + 1),
@@ -93,13 +91,13 @@ node_index group_layout::leader_of(std::uint32_t partition) const {
 group_layout::violations group_layout::violations_of(node_index node, std::uint32_t partition,
                                                      node_index without) const {
   const auto& facts = nodes_[node];
-  violations found{.has_no_leader = !may_lead(node)};
+  violations found{.lacks_preferred_node = !is_preferred(node)};
   for (const auto index : replicas_[partition]) {
     if (index == without) continue;
     const auto& other = nodes_[index];
     if (other.host == facts.host) ++found.on_same_host;
     if (other.zone == facts.zone) ++found.in_same_zone;
-    if (may_lead(index)) found.has_no_leader = false;
+    if (is_preferred(index)) found.lacks_preferred_node = false;
   }
   return found;
 }
@@ -146,9 +144,7 @@ node_index group_layout::best_addition(std::uint32_t partition, node_index remov
     best = node;
     best_violations = found;
   }
-  const bool removes_last_leader =
-      best != no_node && remove != no_node && best_violations.has_no_leader && may_lead(remove);
-  return removes_last_leader ? no_node : best;
+  return best;
 }
 
 std::vector<node_index> group_layout::removal_order(std::uint32_t partition) const {
@@ -156,7 +152,7 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
     const auto found = violations_of(node, partition, node);
     return std::tuple{found.on_same_host, !nodes_[node].is_present, found.in_same_zone};
   };
-  const auto is_eligible = std::bind_front(&group_layout::may_lead, this);
+  const auto is_eligible = std::bind_front(&group_layout::is_preferred, this);
   // Among equal replicas, the last in the order of preference is removed first.
   std::vector<node_index> order{replicas_[partition].rbegin(), replicas_[partition].rend()};
   if (priority_needed_ > 0 && std::ranges::count_if(order, is_eligible) == 1)
@@ -171,10 +167,11 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
 std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t partition) const {
   if (is_frozen_[partition]) return std::nullopt;
   const auto& replicas = replicas_[partition];
-  const bool needs_leader =
+  const bool lacks_preferred_node =
       priority_needed_ > 0 &&
-      std::ranges::none_of(replicas, std::bind_front(&group_layout::may_lead, this));
-  if (!needs_leader && (nodes_.is_flat() || replicas.size() >= nodes_.size())) return std::nullopt;
+      std::ranges::none_of(replicas, std::bind_front(&group_layout::is_preferred, this));
+  if (!lacks_preferred_node && (nodes_.is_flat() || replicas.size() >= nodes_.size()))
+    return std::nullopt;
   std::vector<std::size_t> in_zone(nodes_.zone_count());
   for (const auto node : replicas) ++in_zone[nodes_[node].zone];
   const auto [fewest, most] = std::ranges::minmax(in_zone);
@@ -182,7 +179,7 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
   const auto shares_host = [&](node_index node) {
     return violations_of(node, partition, node).on_same_host > 0;
   };
-  if (is_spread && !needs_leader && std::ranges::none_of(replicas, shares_host))
+  if (is_spread && !lacks_preferred_node && std::ranges::none_of(replicas, shares_host))
     return std::nullopt;
   auto order = removal_order(partition);
   if (order.size() < replicas.size()) order.push_back(leader_of(partition));
@@ -192,17 +189,6 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
         violations_of(add, partition, remove) < violations_of(remove, partition, remove))
       return replica_change{partition, add, remove};
   }
-  return std::nullopt;
-}
-
-std::optional<replica_change> group_layout::find_successor(std::uint32_t partition) const {
-  const auto others = removal_order(partition);
-  if (others.size() == replicas_[partition].size()) return std::nullopt;
-  for (const auto remove : others)
-    for (node_index add = 0; add < nodes_.size(); ++add)
-      if (may_lead(add) && nodes_[add].host == nodes_[remove].host &&
-          may_add(partition, add, room_demand::enough))
-        return replica_change{partition, add, remove};
   return std::nullopt;
 }
 

@@ -1,9 +1,8 @@
 #pragma once
 /// The planner's working copy of one group's assignments, with the searches for better ones.
 ///
-/// Placement rules, by importance: no two replicas on one host; a Raft partition has a replica that
-/// may lead, and a singleton has a granter with the highest priority of all available nodes; the
-/// replicas are spread evenly over the zones.
+/// Placement rules, by importance: no two replicas on one host; a singleton has a granter with the
+/// highest priority of all available nodes; the replicas are spread evenly over the zones.
 ///
 /// The imbalance of a group is the sum of replicas^2 / weight over all nodes (the Sainte-Lague
 /// method). A search returns only a change that lowers the violations of the rules, or that keeps
@@ -25,10 +24,9 @@ struct replica_change {
   node_index remove = no_node;
 };
 
-/// Returns the priority that one replica of each partition of `group` must have, or 0 if any node
-/// will do. Only a granter can run a singleton, so the preferred node must be one.
-unsigned priority_needed_by(std::string_view name, const cluster_view::placement& group,
-                            const node_table& nodes);
+/// Returns the priority that one replica of `group` must have, or 0 if any node will do. Only a
+/// granter can run a singleton, so the preferred node must be one.
+unsigned priority_needed_by(const cluster_view::placement& group, const node_table& nodes);
 
 class group_layout {
  public:
@@ -58,9 +56,6 @@ class group_layout {
   std::vector<node_index> removal_order(std::uint32_t partition) const;
   /// Returns a replacement after which `partition` violates the placement rules less.
   std::optional<replica_change> find_rule_repair(std::uint32_t partition) const;
-  /// Returns a replacement that gives `partition` a second replica that may lead, in place of a
-  /// replica with priority 0 on the same host. Returns nullopt unless exactly one replica may lead.
-  std::optional<replica_change> find_successor(std::uint32_t partition) const;
   /// Returns a replacement of the largest replica of `source` that another node has ample room for.
   std::optional<replica_change> find_relief(node_index source) const;
   /// Returns a replacement that lowers the imbalance, from the fullest node that has one.
@@ -72,7 +67,7 @@ class group_layout {
   /// The violations of the placement rules that one replica causes.
   struct violations {
     std::size_t on_same_host = 0;
-    bool has_no_leader = false;
+    bool lacks_preferred_node = false;
     std::size_t in_same_zone = 0;
 
     friend auto operator<=>(const violations&, const violations&) = default;
@@ -80,7 +75,7 @@ class group_layout {
 
   /// Returns the violations of `node` among the replicas of `partition` other than `without`.
   violations violations_of(node_index node, std::uint32_t partition, node_index without) const;
-  bool may_lead(node_index node) const { return nodes_[node].priority >= priority_needed_; }
+  bool is_preferred(node_index node) const { return nodes_[node].priority >= priority_needed_; }
   bool may_add(std::uint32_t partition, node_index node, room_demand demand) const;
   /// Compares the rise in imbalance by a replica on `left` and on `right`. An offset of 1 means a
   /// further replica, and an offset of -1 means the node's last replica.

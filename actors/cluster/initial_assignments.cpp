@@ -11,7 +11,8 @@ namespace {
 /// Returns true if the rotation satisfies the placement rules and suits the weights.
 bool are_interchangeable(const node_table& nodes, unsigned priority_needed) {
   for (node_index node = 0; node < nodes.size(); ++node)
-    if (nodes[node].weight != nodes[0].weight || nodes[node].priority < priority_needed)
+    if (nodes[node].weight != nodes[0].weight || nodes[node].is_witness ||
+        nodes[node].priority < priority_needed)
       return false;
   return nodes.is_flat();
 }
@@ -83,7 +84,7 @@ std::vector<assignment> initial_assignments(const cluster_view& view, std::strin
   node_table nodes{view, {}};
   const auto size = std::min(group_size(name, group, nodes.active_hosts()), nodes.active_hosts());
   const bool is_on_all_nodes = size == nodes.size();
-  if (is_on_all_nodes || are_interchangeable(nodes, priority_needed_by(name, group, nodes)))
+  if (is_on_all_nodes || are_interchangeable(nodes, priority_needed_by(group, nodes)))
     return rotated_assignments(view, size, partitions);
   std::deque<group_layout> others;  // Counts the replicas of the other groups in `nodes`.
   for (const auto& [other_name, other] : view.placements)

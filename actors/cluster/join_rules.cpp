@@ -113,7 +113,7 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
   view.nodes.insert(std::ranges::upper_bound(view.nodes, node.name, {}, &peer::name), node);
   std::erase(view.removed_nodes, node.name);
   view.priorities.erase(node.id);
-  if (priority != raft::rules::default_priority) view.priorities[node.id] = priority;
+  if (priority > raft::rules::default_priority) view.priorities[node.id] = priority;
 }
 
 std::string lower_case_host(std::string host) {

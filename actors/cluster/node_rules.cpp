@@ -1,7 +1,6 @@
 #include "actors/cluster/node_rules.hpp"
 
 #include "actors/cluster/room_rules.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
@@ -49,26 +48,6 @@ std::string describe_hosts(const failure_domains& count) {
          (count.hosts == 1 ? "" : "s");
 }
 
-/// Returns why `remaining` could not lead the Raft group `name`, or an empty string.
-std::string leadership_problem(const cluster_view& view, const std::string& name,
-                               const std::vector<peer>& remaining) {
-  if (std::ranges::all_of(remaining, [&](const peer& node) {
-        return node.is_witness || raft::rules::priority_of(node.id, view.priorities) == 0;
-      })) {
-    const auto barred = std::ranges::find(remaining, false, &peer::is_witness);
-    return "every other node has priority = 0 or is a witness, so \"" + name +
-           "\" would have no leader; " +
-           (barred == remaining.end() ? ""
-                                      : "raise the priority of " + barred->name + " above 0, or ") +
-           "join a node that may lead first";
-  }
-  if (2 * std::ranges::count_if(remaining, &peer::is_witness) >=
-      std::ptrdiff_t(count_failure_domains(remaining).hosts))
-    return "half of the remaining replicas of \"" + name +
-           "\" would be witnesses; join another node or remove a witness first";
-  return {};
-}
-
 /// Returns why the active nodes `remaining` could not run every group, or an empty string.
 std::string successor_problem(const cluster_view& view, const std::vector<peer>& remaining) {
   if (remaining.empty()) return "it is the last active node; join another node first";
@@ -82,7 +61,9 @@ std::string successor_problem(const cluster_view& view, const std::vector<peer>&
       return "no other node can hold the virtual addresses of \"" + group.follows +
              "\"; join a node with an `interface` first";
     if (group.kind != group_kind::raft || name == metadata_group_name) continue;
-    if (auto problem = leadership_problem(view, name, remaining); !problem.empty()) return problem;
+    if (2 * std::ranges::count_if(remaining, &peer::is_witness) >= std::ptrdiff_t(count.hosts))
+      return "half of the remaining replicas of \"" + name +
+             "\" would be witnesses; join another node or remove a witness first";
   }
   return {};
 }

@@ -255,24 +255,11 @@ class planning_round {
     return {};
   }
 
-  /// Returns true if the Raft move `row` removes the only replica that may lead. Such a move cannot
-  /// end, because that replica waits for a successor. The planner starts no such move, but a node
-  /// can announce priority 0 while a move is in progress.
-  bool removes_last_leader(const planned_group& group, const assignment& row) const {
-    const auto may_lead = [this](node_id node) { return facts_of(node).priority > 0; };
-    return group.placement.kind == group_kind::raft && group.layout.has_user_data() &&
-           row.is_moving() && row.surviving_disk == 0 && !row.leaving.is_none() &&
-           facts_of(row.leaving).is_present && may_lead(row.leaving) &&
-           std::ranges::none_of(row.replicas, may_lead);
-  }
-
   void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
     const auto& current = group.placement.partitions[partition];
     if (const auto lost = find_blocking_replica(group, current); !lost.is_none())
       return plan_.moves.push_back(
           {planned_move::action::retarget, group.name, partition, {}, lost});
-    if (removes_last_leader(group, current))
-      return plan_.moves.push_back({planned_move::action::cancel, group.name, partition});
     if (current.joining.empty()) return;
     const auto count = static_cast<std::uint32_t>(group.placement.partitions.size());
     const bool is_stuck = stuck_moves_.contains(replica_key(group.name, {partition, count}));
@@ -290,7 +277,7 @@ class planning_round {
       return plan_.moves.push_back(
           {planned_move::action::drop, group.name, partition, {}, *joining});
     const auto next = cancel_move(group.placement.kind, current, view_.version);
-    if (!next || removes_last_leader(group, *next)) return;
+    if (!next) return;
     // A cancelled Raft move is a move back, which may wait for an absent node too. Suppose that d
     // replaces a, and both are absent. If d is not a voter yet, only the move back can finish. If a
     // has already been removed, only the move forward can finish. The planner cannot see the Raft
@@ -341,17 +328,7 @@ class planning_round {
     const bool is_dispensable =
         others >= size_max(group) ||
         (!is_active && (is_on_all_hosts(group) || others >= size_min(group)));
-    if (is_dispensable && std::ranges::count(group.layout.removal_order(partition), node) > 0)
-      return propose(group, {partition, no_node, node});
-    // Suppose that c is the only replica that may lead, and b is a replica with priority 0. Node a
-    // cannot replace c if it shares a host with b, so it must replace b first.
-    if (const auto successor = group.layout.find_successor(partition);
-        successor && nodes_[node].priority > 0 && nodes_[node].is_present)
-      return propose(group, *successor);
-    // The partition has enough other replicas, but none of them may lead.
-    if (const auto added = is_dispensable ? group.layout.best_addition(partition, node) : no_node;
-        added != no_node)
-      return propose(group, {partition, added, node});
+    if (is_dispensable) return propose(group, {partition, no_node, node});
     if (record_shortage(group, partition, node)) return false;
     if (!is_active || group.placement.replication_factor != 0)
       explain(

@@ -56,7 +56,6 @@ bool can_lead(const std::string& node, const surviving_replicas& replicas, const
   std::size_t voters = 0;
   std::size_t votes = 0;
   for (const auto member : own.getMembers()) {
-    if (member.getName() == node && member.getPriority() == 0) return false;
     if (member.getKind().startsWith("learner")) continue;
     ++voters;
     const auto other = replicas.find(member.getName());

@@ -1,7 +1,6 @@
 #include "actors/cluster/recovery_rules.hpp"
 
 #include "actors/cluster/node_rules.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/cluster/view_codec.hpp"
 
 #include <algorithm>
@@ -15,10 +14,6 @@ std::vector<node_id> survivors_among(const cluster_view& view, std::vector<node_
   return nodes;
 }
 
-bool is_barred_from_leading(const cluster_view& view, const lost_group& group, node_id node) {
-  return group.name != metadata_group_name && raft::rules::priority_of(node, view.priorities) == 0;
-}
-
 /// Returns the node on which `group` starts without records, or none. The partitions take turns.
 node_id choose_empty_replica(const cluster_view& view, const lost_group& group) {
   std::vector<node_id> able;
@@ -29,8 +24,6 @@ node_id choose_empty_replica(const cluster_view& view, const lost_group& group) 
     return std::ranges::count(view.find(node)->missing_groups, group.name) > 0;
   };
   if (!std::ranges::all_of(able, lacks_group)) std::erase_if(able, lacks_group);
-  const auto is_barred = [&](node_id node) { return is_barred_from_leading(view, group, node); };
-  if (!std::ranges::all_of(able, is_barred)) std::erase_if(able, is_barred);
   return able.empty() ? node_id{} : able[group.partition % able.size()];
 }
 
@@ -52,9 +45,6 @@ assignment frozen_assignment(const cluster_view& view, const lost_group& group,
   auto replicas = survivors_among(view, current.involved_nodes());
   if (!empty_replica.is_none() && !current.involves(empty_replica))
     replicas.push_back(empty_replica);
-  // The first of several equal logs is kept, and its node must lead.
-  std::stable_partition(replicas.begin(), replicas.end(),
-                        [&](node_id node) { return !is_barred_from_leading(view, group, node); });
   // The replicas become voters in this order, and witnesses must never be a majority.
   const auto witnesses = std::stable_partition(replicas.begin(), replicas.end(), [&](node_id node) {
     return group.name == metadata_group_name || !view.find(node)->is_witness;

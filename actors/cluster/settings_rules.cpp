@@ -1,7 +1,6 @@
 #include "actors/cluster/settings_rules.hpp"
 
 #include "actors/cluster/node_rules.hpp"
-#include "actors/leader_follower/election/leader_balancer.hpp"
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
@@ -95,24 +94,20 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
   // A group of virtual addresses takes its nodes from its service, which must be placed first.
   std::ranges::stable_sort(groups, {},
                            [](const auto& each) { return !each.second.follows.empty(); });
-  const auto may_lead = [&view](const peer& node) {
-    return node.membership == node_membership::active && !node.is_witness &&
-           raft::rules::priority_of(node.id, view.priorities) > 0;
-  };
   for (auto& [name, group] : groups) {
     if (view.placements.contains(name)) continue;
     const auto count = static_cast<std::uint32_t>(std::exchange(group.partitions, {}).size());
     if (auto set = set_replication_factor(view, name, group, group.replication_factor); !set)
       return set;
     group.partitions = initial_assignments(view, name, group, count);
-    if (std::ranges::any_of(group.partitions,
-                            [](const auto& each) { return each.replicas.empty(); }))
+    const auto can_store = [&, is_raft = group.kind == group_kind::raft](node_id node) {
+      return !is_raft || !view.find(node)->is_witness;
+    };
+    if (std::ranges::any_of(group.partitions, [&](const assignment& each) {
+          return std::ranges::none_of(each.replicas, can_store);
+        }))
       return failure{errc::invalid_config,
                      "no active node can store \"" + name + "\"; undrain a node, or join one"};
-    if (group.kind == group_kind::raft && std::ranges::none_of(view.nodes, may_lead))
-      return failure{errc::invalid_config,
-                     "no active node may lead \"" + name +
-                         "\"; raise the priority of a node, undrain one, or join one"};
     view.placements[name] = std::move(group);
   }
   return done{};

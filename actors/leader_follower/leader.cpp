@@ -334,7 +334,7 @@ caf::behavior leader(leader_actor* self) {
   });
   self->attach_log([self, &s] {
     s.pipeline.flush();
-    // Witnesses and priority-0 nodes receive entries only after the entries are durable.
+    // Witnesses receive entries only after the entries are durable.
     if (!self->is_ending()) replicator::send_missing_entries(self);
   });
   self->announce_leader(self->node().id);

@@ -183,10 +183,7 @@ class partition_assessor {
       find_reason();
       if (is_split && health_.serving >= health_.needed)
         health_.reason = "the replicas cannot reach each other";
-      if (health_.is_frozen && !health_.leader)
-        health_.barred_voter = find_barred_survivor(*row);
-      else if (is_raft && !health_.leader)
-        find_blocking_voter();
+      if (is_raft && !health_.leader && !health_.is_frozen) find_blocking_voter();
       health_.leader.reset();
     }
     return std::move(health_);
@@ -320,45 +317,26 @@ class partition_assessor {
     }
   }
 
-  /// Returns the running node whose log a recovery has kept, if that node has priority 0.
-  std::optional<std::size_t> find_barred_survivor(const assignment& row) const {
-    if (row.surviving_disk == 0 || row.previous.empty() || service_.name == metadata_group_name)
-      return std::nullopt;
-    const auto kept = layout_.view->priorities.find(row.previous.front());
-    if (kept == layout_.view->priorities.end() || kept->second > 0) return std::nullopt;
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (node_id_of(nodes_[i].name) == kept->first && is_reachable(i)) return i;
-    return std::nullopt;
-  }
-
   /// Finds the voter that cannot lead and keeps the others from an election, if all voters have
-  /// reported. A node with priority 0 comes first, because a higher priority loses no entries.
+  /// reported.
   void find_blocking_voter() {
     struct voter {
       std::uint64_t last_epoch = 0, last_index = 0;
-      bool may_lead = true, is_barred = false;
+      bool may_lead = true;
       std::size_t node = 0;
       auto operator<=>(const voter&) const = default;
     };
-    std::optional<voter> best, best_with_records;
+    std::optional<voter> best;
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (!is_voter_[i]) continue;
       if (!reports_[i] || reports_[i]->getRole() == message::Role::UNKNOWN) return;
-      voter next{reports_[i]->getLastEpoch(), reports_[i]->getLastIndex(), true, false, i};
-      bool is_witness = false;
-      for (const auto member : reports_[i]->getMembers()) {
-        if (member.getName() != nodes_[i].name) continue;
-        is_witness = member.getKind() == "witness";
-        next.is_barred = !is_witness && member.getPriority() == 0;
-        next.may_lead = !is_witness && !next.is_barred && !reports_[i]->getIncomplete();
-      }
+      voter next{reports_[i]->getLastEpoch(), reports_[i]->getLastIndex(), true, i};
+      for (const auto member : reports_[i]->getMembers())
+        if (member.getName() == nodes_[i].name)
+          next.may_lead = member.getKind() != "witness" && !reports_[i]->getIncomplete();
       best = std::max(best, std::optional{next});
-      if (!is_witness) best_with_records = std::max(best_with_records, std::optional{next});
     }
-    if (best_with_records && best_with_records->is_barred)
-      health_.barred_voter = best_with_records->node;
-    else if (best && !best->may_lead)
-      health_.blocking_voter = best->node;
+    if (best && !best->may_lead) health_.blocking_voter = best->node;
   }
 
   bool is_serving(std::size_t node) const {

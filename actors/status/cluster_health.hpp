@@ -122,9 +122,7 @@ struct partition_health {
   bool is_quorum_lost = false;        ///< True if only a forced recovery helps.
   bool is_frozen = false;             ///< True during a forced recovery.
   bool has_departed_replica = false;  ///< True if the assignment lists a node that has left.
-  /// A voter with priority 0 that has entries which no possible leader has.
-  std::optional<std::size_t> barred_voter = {};
-  /// Otherwise, a witness or a replica with lost data whose log is the most up to date.
+  /// A witness or a replica with lost data whose log is the most up to date.
   std::optional<std::size_t> blocking_voter = {};
   std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.
 };

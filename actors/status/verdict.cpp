@@ -98,12 +98,6 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
   constexpr auto level = health_level::unavailable;
   const auto recovering =
       names_where(health, [&](std::size_t i) { return partition.replicas[i].is_recovering; });
-  if (const auto at = partition.barred_voter; at && partition.is_frozen)
-    return finding{level,
-                   fmt::format("{} no leader, because a recovery has not finished: only {}, which "
-                               "cannot lead, has the newest entries",
-                               subject, health.nodes[*at].name),
-                   "raise the priority of that node above 0, and restart it"};
   if (partition.is_frozen)
     return finding{
         level, subject + " no leader, because a recovery has not finished",
@@ -115,14 +109,6 @@ std::optional<finding> explain_commit_failure(const cluster_health& health,
                                subject.ends_with("have") ? "their" : "its", join_names(recovering),
                                recovering.size() == 1 ? "its disk" : "their disks"),
                    "restore these disks, or run " + recover_command(health)};
-  if (const auto at = partition.barred_voter)
-    return finding{level,
-                   fmt::format("{} no leader, because {} has priority 0, and no replica that may "
-                               "lead has all its entries",
-                               subject, health.nodes[*at].name),
-                   fmt::format("wait a few seconds; if nothing changes, raise the priority of {} "
-                               "above 0, and restart it",
-                               health.nodes[*at].name)};
   if (const auto at = partition.blocking_voter)
     return finding{
         level,

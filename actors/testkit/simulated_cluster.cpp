@@ -158,6 +158,8 @@ cluster_config simulated_config(const std::string& service, const cluster_option
     node.name = name;
     node.is_witness = config.nodes.size() + options.witnesses > options.nodes;
     if (options.priorities.contains(name)) node.priority = options.priorities.at(name);
+    if (node.priority < 1 || node.priority > 100)
+      throw std::invalid_argument{"the priority of " + name + " must be from 1 to 100"};
   }
   for (const auto& [name, priority] : options.priorities)
     if (config.find_node(name) == nullptr)
@@ -226,8 +228,7 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
                                failures_](const std::string& text) { failures->record(text); }},
            program),
       plan_(fault_plan_of(options)),
-      replication_(options.replication),
-      priorities_(options.priorities) {
+      replication_(options.replication) {
   operator_ = std::make_shared<elastic_operator>(sim_, std::move(program));
   if (!service_.empty())
     for (std::uint32_t i = 0; i < partitions_.count; ++i)
@@ -235,8 +236,6 @@ simulated_cluster::simulated_cluster(cluster_options options, node_program progr
   sim_.add_check("application", [this] { return failures_->take_violation(); });
   sim_.add_replica_check(
       [this](sim::node& host, const inspectable& replica) -> std::optional<std::string> {
-        if (violates_zero_priority(host.name(), replica))
-          return host.name() + " has priority 0 and is " + std::string{replica.view().role};
         return invariants_.check_replica(host.name(), host.start_count(), replica, sim_.now(),
                                          host.paused());
       });
@@ -369,16 +368,6 @@ std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::repli
     for (const auto* replica : sim_.node(name).replicas())
       if (replica->view().service == groups_[partition]) result.emplace_back(name, replica);
   return result;
-}
-
-/// Detects a replica that leads or campaigns although its priority is 0.
-bool simulated_cluster::violates_zero_priority(const std::string& name,
-                                               const inspectable& replica) const {
-  const auto it = priorities_.find(name);
-  if (it == priorities_.end() || it->second > 0) return false;
-  const auto view = replica.view();
-  return (view.role == "leader" || view.role == "candidate") &&
-         std::ranges::find(groups_, view.service) != groups_.end();
 }
 
 const inspectable* simulated_cluster::leader_replica(std::uint32_t partition) const {

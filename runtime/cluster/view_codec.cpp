@@ -101,7 +101,7 @@ cluster_view read_view(message::ClusterView::Reader from) {
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
   for (const auto each : from.getNodes()) {
     view.nodes.push_back(read_node(each));
-    if (each.getPriority() != view_default_priority)
+    if (each.getPriority() > view_default_priority)  // A stored 0 counts as the lowest priority.
       view.priorities[view.nodes.back().id] = each.getPriority();
   }
   for (const auto each : from.getPlacements())

@@ -220,7 +220,11 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
     auto& node = out.nodes.emplace_back(read_node_table(from, schema.frontend_keys, keys, local));
-    node.priority = static_cast<unsigned>(from.integer_or("priority", 0, 100, node.priority));
+    if (from.integer_or("priority", INT64_MIN, INT64_MAX, node.priority) == 0)
+      from.fail("priority",
+                "must be from 1 to 100, because every node with records can lead; write 1, and "
+                "give the nodes that should lead a higher priority");
+    node.priority = static_cast<unsigned>(from.integer_or("priority", 1, 100, node.priority));
     node.memory_max = from.size_or("memory_max", memory_max_bytes_min, 0);
     node.zone = read_domain(from, "zone");
     node.host = read_domain(from, "host");
@@ -295,21 +299,6 @@ void read_witnesses(const toml_reader& file, cluster_config& out) {
       from.fail("",
                 "a witness stores no records of any service, so every replicated service must "
                 "be leader-follower and list the same witnesses");
-}
-
-/// Checks that each leader-follower service has a node that may lead. Requires that the nodes and
-/// witnesses have been read.
-void check_priorities(const toml_reader& file, const cluster_config& config) {
-  for (const auto& [name, from] : file.tables_of("service")) {
-    const auto& service = *config.find_service(name);
-    if (service.replication != replication_pattern::leader_follower) continue;
-    if (std::ranges::none_of(config.nodes, [](const node_config& each) {
-          return each.priority > 0 && !each.is_witness;
-        }))
-      from.fail("",
-                "no node may lead: every node has priority = 0 or is a witness; set a priority "
-                "above 0 on a node that is not a witness");
-  }
 }
 
 /// Rejects a virtual address that another service already uses. The leaders of the two services
@@ -462,7 +451,6 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   if (is_founding) check_failure_domains(from, config);
   read_replicas(from, config);
   read_witnesses(from, config);
-  if (is_founding) check_priorities(from, config);
   read_service_addresses(from, config);
   if (other_nodes != nullptr)
     config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());

@@ -147,8 +147,6 @@ void set_version(cluster_file& file, bool is_second) {
   auto& added = file.shared["service.counter"];
   for (const auto& [name, keys] : file.shared)
     if (keys.contains("witnesses")) added["witnesses"] = keys.at("witnesses");
-  if (file.parse()) return;
-  for (auto& [name, keys] : file.nodes) keys.erase("priority");
 }
 
 void draw_settings(cluster_file& file, choices& draw, double share) {
@@ -165,7 +163,7 @@ void draw_settings(cluster_file& file, choices& draw, double share) {
 
 void draw_node(cluster_file& file, choices& draw, const std::string& name) {
   if (draw.on("priorities", file.shared.contains("singleton.chief") ? 0.6 : 0.3))
-    draw_keys(file, draw, name, {{"priority", {"0", "2", "100"}}}, 0.5);
+    draw_keys(file, draw, name, {{"priority", {"2", "3", "100"}}}, 0.5);
   if (draw.on("weights", 0.2)) draw_keys(file, draw, name, {{"weight", {"2", "1000"}}}, 0.5);
   if (draw.on("zones", 0.3)) draw_keys(file, draw, name, {{"zone", {"'x'", "'y'", "'z'"}}}, 0.9);
   if (draw.on("hosts", 0.1)) draw_keys(file, draw, name, {{"host", {"'h1'", "'h2'"}}}, 0.5);

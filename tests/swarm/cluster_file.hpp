@@ -25,7 +25,7 @@ struct cluster_file {
 };
 
 /// Makes `file` that of the first or the second version of the program. The second version adds a
-/// service with a leader, so a file in which no node may lead also loses its priorities.
+/// service with a leader.
 void set_version(cluster_file& file, bool is_second);
 
 /// Draws the file of a new cluster. Its services are some of those in application.hpp.

@@ -193,7 +193,7 @@ void cluster_operator::pause_moves() {
     send("pause", [](auto command) { command.setPauseMoves(); });
 }
 
-/// Destroys some machines. One node stays that has records and may lead.
+/// Destroys some machines. One node stays that has records.
 void cluster_operator::recover() {
   const auto survivor = any_member();
   const auto node = cluster_.world().node(survivor).context();
@@ -201,9 +201,7 @@ void cluster_operator::recover() {
       !joining_.empty())
     return;
   const auto own = *cluster_.view()->find(node->id);
-  if (own.is_witness || own.membership != node_membership::active ||
-      cluster_.machines.at(survivor).file.parse()->find_node(survivor)->priority == 0)
-    return;
+  if (own.is_witness || own.membership != node_membership::active) return;
   for (const auto& name : cluster_.members()) {
     if (name == survivor || random_.bernoulli(0.3)) continue;
     lost_.push_back(name);
@@ -311,7 +309,6 @@ void cluster_operator::change_file() {
   auto& file = cluster_.machines.at(name).file;
   choices draw{random_.next()};
   draw_node(file, draw, name);
-  cluster_.machines.at(name).has_changed_file = true;
   cluster_.note(fmt::format("operator: the table of {} is {}", name, file.nodes.at(name)));
   restart(name);
 }
@@ -439,7 +436,7 @@ void cluster_operator::follow_advice() {
     if (std::ranges::any_of(
             files, [&](const auto& each) { return refuses_file(cluster_, name, each.path); }))
       cluster_.reset(name);
-  if (cluster_.view()->priorities.empty() && !cluster_.may_need_recovery()) return;
+  if (!cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
   // The advice to add a node holds only "if too few nodes remain".
@@ -452,21 +449,7 @@ void cluster_operator::follow_advice() {
     add_node(false);
     if (cluster_.machines.size() > before) return;
   }
-  for (auto& [name, host] : cluster_.machines) {
-    auto& keys = host.file.nodes.at(name);
-    const bool is_named =
-        status.find("raise the priority of " + name + " above 0") != status.npos ||
-        status.find("only " + name + ", which cannot lead") != status.npos ||
-        status.find(name +
-                    " cannot add its new services to the cluster: no active node may lead") !=
-            status.npos;
-    if (!is_named || !keys.contains("priority") || keys["priority"] != "0") continue;
-    keys.erase("priority");
-    host.has_changed_file = true;
-    cluster_.note("operator: raises the priority of " + name);
-    return restart(name);
-  }
-  if (!cluster_.may_need_recovery() || status.find("command recover") == status.npos) return;
+  if (status.find("command recover") == status.npos) return;
   cluster_.damage.has_lost_commits = true;
   auto lost = cluster_.members();
   std::erase_if(lost, [this](const auto& name) { return !cluster_.machines.at(name).is_lost; });

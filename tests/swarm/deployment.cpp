@@ -99,10 +99,7 @@ deployment::deployment(const scenario& plan)
   addresses.attach(world_);
   add_checks();
   for (const auto& each : plan.file.nodes) add_machine(each.first, {plan.file});
-  for (const auto& [name, table] : plan.own_tables) {
-    machines.at(name).file.nodes.at(name) = table;
-    machines.at(name).has_changed_file = true;
-  }
+  for (const auto& [name, table] : plan.own_tables) machines.at(name).file.nodes.at(name) = table;
   for (const auto& [name, slowdown] : plan.disk_slowdowns)
     world_.node(name).disk().set_slowdown(slowdown);
   if (plan.distance > 0s) world_.network().set_delay(plan.distance / 10, plan.distance);
@@ -137,14 +134,8 @@ void deployment::add_checks() {
 std::optional<std::string> deployment::check_replica(sim::node& host, const inspectable& replica) {
   const auto state = replica.view();
   const auto suffix = [&] { return " (" + std::string{state.service} + ")"; };
-  if (state.role == "candidate" && state.service != metadata_group_name) {
-    const auto* first = config().find_node(host.name());
-    const auto& own = machines.at(host.name());
-    if (state.witness || (first && first->priority == 0 && !own.has_changed_file &&
-                          own.file.nodes.at(host.name()).contains("priority") &&
-                          host.context()->has_node(host.context()->id)))
-      return "a witness or a node with priority 0 campaigns" + suffix();
-  }
+  if (state.role == "candidate" && state.service != metadata_group_name && state.witness)
+    return "a witness campaigns" + suffix();
   // A rollback can also let the same node win an epoch twice.
   if (state.role == "leader" && state.entries_digest == 0) {
     const auto first =
@@ -354,15 +345,14 @@ void deployment::check_recovered(sim::node& node) {
       [&] { post(node.context()->registry->find(admin_key()), node_snapshot_query{on_snapshot}); });
 }
 
-/// Returns true if each majority of each group has the records on a further node that may lead.
+/// Returns true if each majority of each group has the records on a further node.
 bool deployment::survives_loss_of(const std::string& name) {
   const auto current = view();
   const auto lost = node_id_of(name);
   const auto survives = [&](const std::vector<node_id>& voters) {
     const auto without_records = std::ranges::count_if(voters, [&](node_id each) {
       const auto* known = current->find(each);
-      return each == lost || !known || known->is_witness || machines.at(known->name).is_lost ||
-             (current->priorities.contains(each) && current->priorities.at(each) == 0);
+      return each == lost || !known || known->is_witness || machines.at(known->name).is_lost;
     });
     return voters.empty() || 2 * without_records < std::ssize(voters);
   };
@@ -479,10 +469,9 @@ bool deployment::keeps_commits(const std::string& service) const {
 
 bool deployment::may_need_recovery() const {
   // A power failure takes the unsynced entries of one replica, and the only other copy was on a
-  // lost disk, or is on a node that never leads.
+  // lost disk, or is on a witness.
   const bool has_single_copies =
-      damage.has_lost_disk || std::ranges::any_of(view()->nodes, &peer::is_witness) ||
-      std::ranges::any_of(view()->priorities, [](const auto& each) { return each.second == 0; });
+      damage.has_lost_disk || std::ranges::any_of(view()->nodes, &peer::is_witness);
   // docs/operate/upgrades.md: a dropped service loses the replicas of the nodes that are removed.
   const auto current = view();
   const auto* added = current->find_assignment("counter", 0);

@@ -26,8 +26,7 @@ struct machine {
   /// The view with which the node has joined, or null if it runs without `--join`.
   view_ptr joined = {};
   bool is_witness = false;
-  bool is_lost = false;  ///< True if the machine never starts again.
-  bool has_changed_file = false;
+  bool is_lost = false;                     ///< True if the machine never starts again.
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
 };
 

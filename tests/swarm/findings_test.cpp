@@ -120,14 +120,6 @@ TEST(Findings, FilesThatDifferInANodesPlacementStartOneMetadataGroup) {
     }
 }
 
-TEST(Findings, TheStatusAsksForAPriorityIfNoReplicaMayLead) {
-  auto plan = plan_for("abcde", {{"service.kv", {{"witnesses", "['c']"}}}});
-  for (const auto* each : {"b", "d", "e"}) plan.file.nodes[each]["host"] = "'h'";
-  plan.own_tables = plan.file.nodes;
-  for (const auto* each : {"a", "b"}) plan.own_tables[each]["priority"] = "0";
-  expect_no_finding(plan);
-}
-
 TEST(Findings, AServiceThatAnUpgradeAddsStartsOnlyOnItsAssignedNodes) {
   auto plan = plan_for("ab", {{"service.kv", {}}});
   for (auto& each : plan.file.nodes) each.second["host"] = "'h1'";

@@ -3,16 +3,15 @@
 namespace understudy::swarm {
 namespace {
 
-/// Returns true if a majority of `voters` is in `core`, has intact records, and may lead. A witness
-/// or a node with priority 0 may have the only copy of the newest entries within the core.
+/// Returns true if a majority of `voters` is in `core`, and has intact records. A witness may have
+/// the only copy of the newest entries within the core.
 bool has_working_majority(deployment& cluster, const names& core,
                           const std::vector<node_id>& voters) {
   const auto view = cluster.view();
   const auto working = std::ranges::count_if(voters, [&](node_id id) {
     const auto* node = view->find(id);
     return node && std::ranges::count(core, node->name) > 0 && !node->is_witness &&
-           !cluster.damage.recovering.contains(node->name) &&
-           !(view->priorities.contains(id) && view->priorities.at(id) == 0);
+           !cluster.damage.recovering.contains(node->name);
   });
   return voters.empty() || 2 * working > std::ssize(voters);
 }

@@ -15,7 +15,7 @@ std::string group_to_hand_over(deployment& cluster, const std::string& name, fau
   const auto leader = node_id_of(name);
   const auto is_successor = [&](node_id node) {
     return node != leader && view->find(node) && !view->find(node)->is_witness &&
-           priority(node) >= (kind == fault_kind::slow_links ? priority(leader) : 1);
+           (kind != fault_kind::slow_links || priority(node) >= priority(leader));
   };
   for (const auto* replica : cluster.world().node(name).replicas()) {
     const auto state = replica->view();
@@ -62,9 +62,7 @@ std::string find_unmoved_address(deployment& cluster) {
   const auto service = std::ranges::find_if(cluster.config().services,
                                             [](auto& each) { return each.addresses.has_value(); });
   const auto is_successor = [&](node_id id) {
-    return std::ranges::count(holders, view->find(id)->name) == 0 && !view->find(id)->is_witness &&
-           (service->replication != replication_pattern::leader_follower ||
-            raft::rules::priority_of(id, view->priorities) > 0);
+    return std::ranges::count(holders, view->find(id)->name) == 0 && !view->find(id)->is_witness;
   };
   if (std::ranges::none_of(view->find_assignment(service->name, 0)->replicas, is_successor))
     return {};

@@ -66,14 +66,7 @@ void require_progress(deployment& cluster, cluster_operator& admin, const std::s
     if (problem.empty()) problem = find_failing_request(cluster);
     return problem;
   };
-  // The operator waits before each step, so a recovery that also needs a higher priority can use up
-  // the time.
-  const auto count_raises = [&] {
-    return cluster.world().timeline().count("operator: raises the priority");
-  };
-  const auto raises = count_raises();
-  if (!cluster.await(find_problem, timeout_of(cluster) + backlog).empty())
-    require_soon(cluster, check, find_problem, count_raises() > raises ? timeout_of(cluster) : 0s);
+  require_soon(cluster, check, find_problem, timeout_of(cluster) + backlog);
   require_soon(
       cluster, check,
       [&] {
@@ -496,13 +489,7 @@ class trial {
     restored_->damage.has_lost_commits = restored_->damage.has_gaps_in_backup =
         !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
     require_soon(
-        *restored_, "start",
-        [&] {
-          // A node that has priority 0 only in its own file can be the only replica of a partition.
-          const auto advice = plan_.own_tables.empty() ? "" : admin.finish();
-          return advice + find_unready_node(*restored_);
-        },
-        timeout_of(cluster_));
+        *restored_, "start", [&] { return find_unready_node(*restored_); }, timeout_of(cluster_));
     if (plan_.absence) restored_->pass_time(plan_.absence->length);
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());

@@ -92,8 +92,7 @@ struct cluster_options {
   /// The number of witnesses, which vote but store no records. The last initial nodes are the
   /// witnesses. Must be less than half of `nodes`.
   std::size_t witnesses = 0;
-  /// The election priorities by node name; the default is 1. The run fails if a node with priority
-  /// 0 campaigns or leads.
+  /// The election priorities by node name, from 1 to 100. The default is 1.
   std::map<std::string, unsigned> priorities = {};
   /// Changes the configuration of the nodes, for example to add a service_config for a further
   /// service. Without such an entry, a further service has one leader-follower partition.
@@ -275,7 +274,6 @@ class simulated_cluster : public simulated_membership {
   std::string locate_leader() const;
   std::string describe_pending_messages() const;
   std::vector<std::pair<std::string, const inspectable*>> replicas(std::uint32_t partition) const;
-  bool violates_zero_priority(const std::string& name, const inspectable& replica) const;
   bool has_metadata_group() const;
   bool may_lose_disk(const std::string& name) const;
   bool may_lose_replica(const std::string& name, const std::string& service,
@@ -301,7 +299,6 @@ class simulated_cluster : public simulated_membership {
   mutable simulation sim_;
   fault_plan plan_;
   replication_pattern replication_;
-  std::map<std::string, unsigned> priorities_;
   /// The simulated clients. The key is the node name, the client index on that node, and the name
   /// of the service that the client calls (empty for the first service).
   std::map<std::tuple<std::string, unsigned, std::string>, std::unique_ptr<simulated_client>>

@@ -109,16 +109,13 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
 }
 
-/// Learners, non-members, witnesses and nodes with priority 0 never campaign. Learners and
-/// non-members still grant votes, because such a node may not have received the entry that made the
-/// node a voter (Raft thesis, 4.1). A replica that lacks the entries which complete its snapshot
-/// has no usable state, and could win if the other disks were rolled back.
+/// Learners, non-members and witnesses never campaign. Learners and non-members still grant votes,
+/// because such a node may not have received the entry that made the node a voter (Raft thesis,
+/// 4.1). A replica that lacks the entries which complete its snapshot has no usable state, and
+/// could win if the other disks were rolled back.
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
-  const bool is_electable =
-      self->group().priority(self->node().id) > 0 || mutant(bug::priority_zero_campaigns);
-  return is_electable && store.recovery.can_vote() &&
-         store.log->last_index() >= store.consistent_index &&
+  return store.recovery.can_vote() && store.log->last_index() >= store.consistent_index &&
          !(store.recovery.witness && !mutant(bug::witness_campaigns)) &&
          store.configurations.can_campaign(self->node().id, store.commit) &&
          !awaits_kept_replica(self->group(), store, self->node().id);

@@ -31,8 +31,7 @@ void append_rotated(std::uint32_t partition, std::vector<node_id> same_priority,
 
 unsigned priority_of(node_id node, const priority_map& priorities) {
   const auto it = priorities.find(node);
-  if (it == priorities.end()) return default_priority;
-  return mutant(bug::priority_ignored) ? std::min(it->second, default_priority) : it->second;
+  return it == priorities.end() || mutant(bug::priority_ignored) ? default_priority : it->second;
 }
 
 departure assigned_order::departure_of(node_id node) const {
@@ -44,7 +43,6 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
                                   const priority_map& priorities, const assigned_order& assigned) {
   std::map<unsigned, std::vector<node_id>, std::greater<>> ranks;
   for (const auto node : voters) ranks[priority_of(node, priorities)].push_back(node);
-  ranks.erase(0);
   std::vector<node_id> order;
   for (auto& [priority, same_priority] : ranks)
     append_rotated(partition, std::move(same_priority), order);
@@ -115,8 +113,7 @@ bool has_preferred_leader(const group& spec) {
 
 /// Returns true if the voter `node` runs, and may become the leader.
 bool is_possible_leader(const role_base& self, node_id node) {
-  return !self.configuration().is_witness(node) && self.group().priority(node) > 0 &&
-         self.node().links->is_running(node);
+  return !self.configuration().is_witness(node) && self.node().links->is_running(node);
 }
 
 /// Marks the voters that reach fewer nodes than the best voter that may lead.

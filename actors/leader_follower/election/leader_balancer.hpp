@@ -9,8 +9,8 @@
 ///    nodes that are less fit to hold the service's virtual addresses (address_table.hpp), and
 ///    retiring replicas last. Such a leader hands over without delay, even if an operator has
 ///    chosen that leader.
-/// 2. A higher election priority comes first. Nodes with priority 0 never lead. Among equal
-///    priorities, nodes that are far from the majority come last.
+/// 2. A higher election priority comes first. Among equal priorities, nodes that are far from the
+///    majority come last.
 /// 3. The order of the replicas in the assignment, which the planner balances.
 /// 4. A rotation: the first choice rotates from partition to partition. Among partitions with the
 ///    same first choice, the second choice rotates, and so on. The rotation is even if all
@@ -44,7 +44,7 @@ namespace rules {
 
 constexpr unsigned default_priority = 1;
 
-/// Election priorities from 0 to 100. Nodes that are not listed have default_priority.
+/// Election priorities from 1 to 100. Nodes that are not listed have default_priority.
 using priority_map = std::map<node_id, unsigned>;
 
 unsigned priority_of(node_id node, const priority_map& priorities);
@@ -61,8 +61,8 @@ struct assigned_order {
   departure departure_of(node_id node) const;
 };
 
-/// Returns the voters in order of preference as leader of `partition`, omitting voters with
-/// priority 0. The order of `voters` does not affect the result.
+/// Returns the voters in order of preference as leader of `partition`. The order of `voters`
+/// does not affect the result.
 std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<node_id>& voters,
                                   const priority_map& priorities = {},
                                   const assigned_order& assigned = {});

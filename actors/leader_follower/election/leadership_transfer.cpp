@@ -22,8 +22,7 @@ constexpr int disk_stall_timeouts = 10;
 bool can_take_over(leader_actor* self, const tracked_follower& f) {
   const bool caught_up =
       f.progress.match() == self->log().last_index() || mutant(bug::transfer_to_lagging_follower);
-  return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full() &&
-         self->group().priority(f.node) > 0;
+  return caught_up && f.counts_for_quorum() && !f.witness && !f.disk.is_full();
 }
 
 bool has_successor(leader_actor* self) {
@@ -139,8 +138,6 @@ std::string leadership_transfer::start_to(node_id target, bool pinned) {
   if (f == nullptr) return name + " is not a member of this group";
   if (!f->is_voter()) return name + " does not vote in this group: promote it first";
   if (f->witness) return name + " is a witness: it stores no records and cannot lead";
-  if (self_->group().priority(target) == 0 && !mutant(bug::transfer_to_priority_zero))
-    return name + " has priority = 0 in the configuration file: it never leads";
   if (f->disk.is_recovering()) return name + " has lost its disk and has not caught up yet";
   if (f->disk.is_full()) return "the disk of " + name + " is full";
   const duration timeout = self_->node().timing.election_timeout_min;

@@ -22,8 +22,6 @@ conf_change_context make_conf_change_context(leader_actor* self,
   context.commit = self->store().commit;
   context.own_epoch_committed = context.commit >= s.epoch_start_index;
   context.lag_max = self->group().acknowledge.in_sync_lag;
-  for (const auto& [node, priority] : self->group().priorities())
-    if (priority == 0) context.zero_priority_nodes.push_back(node);
   const duration timeout = 2 * self->node().timing.election_timeout_min;
   for (const auto& f : s.followers)
     context.followers.push_back(

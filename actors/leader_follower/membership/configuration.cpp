@@ -300,16 +300,8 @@ conf_change_decision check_remove(const group_configuration& current,
   const auto keeps_records = [](const group_member& each) {
     return each.kind == member_kind::voter;
   };
-  const auto can_lead = [&](const group_member& each) {
-    return keeps_records(each) && std::ranges::find(context.zero_priority_nodes, each.node) ==
-                                      context.zero_priority_nodes.end();
-  };
   if (std::ranges::none_of(members, keeps_records))
     return reject(change.name + " is the last voter: join another node first");
-  if (can_lead(*member) && std::ranges::none_of(members, can_lead))
-    return reject(change.name +
-                  " is the last voter that may lead: the others "
-                  "have priority = 0 or keep no records");
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (current.is_voter(node) && !has_live_majority(proposed, context))
     return reject("removing " + change.name +

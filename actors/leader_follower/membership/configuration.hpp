@@ -143,8 +143,6 @@ struct conf_change_context {
   log_index commit;
   duration lag_max{0};  ///< Maximum lag at which a learner may be promoted.
   std::vector<follower_status> followers;
-  /// Nodes that never lead because of election priority 0.
-  std::vector<node_id> zero_priority_nodes;
 };
 
 enum class conf_change_verdict : std::uint8_t {

@@ -102,7 +102,7 @@ void advance(leader_actor* self) {
     case step_action::promote: promote_if_ready(self, *target, step, report); break;
     case step_action::hand_over:
       report.detail = "waiting for a replica that can take over the leadership from " +
-                      self->node().name + ": reachable, in sync and with a priority above 0";
+                      self->node().name + ": reachable and in sync";
       break;
     case step_action::remove:
       report.detail = request_change(self, step, conf_change_action::remove);

@@ -52,20 +52,15 @@ void set_entries(message::AppendRequest::Builder to, const std::vector<log_entry
   }
 }
 
-/// Returns true if the follower can never lead: a witness or a node with priority 0.
-bool is_unelectable(leader_actor* self, const tracked_follower& follower) {
-  return follower.witness || self->group().priority(follower.node) == 0;
-}
-
-/// Returns the highest index that may be sent to an unelectable follower: the highest index that is
-/// durable on an electable voter. Otherwise, after a crash, the unelectable follower could have a
-/// longer log than every possible candidate and would reject all vote requests.
-log_index unelectable_send_limit(leader_actor* self) {
+/// Returns the highest index that may be sent to a witness: the highest index that is durable on a
+/// voter with records. Otherwise, after a crash, the witness could have a longer log than every
+/// possible candidate and would reject all vote requests.
+log_index witness_send_limit(leader_actor* self) {
   if (mutant(bug::witness_sent_undurable_entries)) return self->log().last_index();
   log_index limit;
   if (self->configuration().is_voter(self->node().id)) limit = self->log().durable_index();
   for (const auto& f : self->state.followers)
-    if (f.is_voter() && !is_unelectable(self, f)) limit = std::max(limit, f.progress.match());
+    if (f.is_voter() && !f.witness) limit = std::max(limit, f.progress.match());
   return limit;
 }
 
@@ -83,8 +78,8 @@ void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
 
 encoded_append encode_append(leader_actor* self, log_index previous, std::vector<log_entry> entries,
                              const tracked_follower& follower, bool overtakes = false) {
-  if (!entries.empty() && is_unelectable(self, follower)) {
-    const auto limit = unelectable_send_limit(self);
+  if (!entries.empty() && follower.witness) {
+    const auto limit = witness_send_limit(self);
     std::erase_if(entries, [limit](const log_entry& entry) { return entry.index > limit; });
   }
   if (follower.witness)
@@ -206,17 +201,16 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
 
 void send_missing_entries(leader_actor* self) {
   const auto released = self->state.pipeline.released_index();
-  const auto limit = std::min(released, unelectable_send_limit(self));
-  encoded_append for_electable;
-  encoded_append for_unelectable;
+  const auto limit = std::min(released, witness_send_limit(self));
+  encoded_append for_replicas;
   encoded_append for_witnesses;
   for (auto& follower : self->state.followers) {
     if (follower.progress.next() < self->log().first_index())
       snapshot_sender::maybe_start(self, follower);
-    else if (is_unelectable(self, follower))
-      send_up_to(self, follower, limit, follower.witness ? for_witnesses : for_unelectable);
+    else if (follower.witness)
+      send_up_to(self, follower, limit, for_witnesses);
     else
-      send_up_to(self, follower, released, for_electable);
+      send_up_to(self, follower, released, for_replicas);
   }
 }
 
@@ -224,8 +218,7 @@ progress_mark send_progress(leader_actor* self) {
   if (self->state.quiescence.is_quiescent()) return std::nullopt;
   for (const auto& each : self->state.followers) {
     const auto& progress = each.progress;
-    const auto last =
-        is_unelectable(self, each) ? unelectable_send_limit(self) : self->log().last_index();
+    const auto last = each.witness ? witness_send_limit(self) : self->log().last_index();
     if (progress.next() >= self->log().first_index() && progress.next() <= last &&
         (progress.is_reading_log() || progress.can_send(self->group().limits.window_bytes)) &&
         !each.disk.is_full() && budget_for(self, each) == nullptr)

@@ -54,7 +54,7 @@ struct node_config {
   endpoint address;  ///< The endpoint for traffic between nodes.
   endpoint admin;    ///< The endpoint of the HTTP admin API. Port 0 disables the API.
   std::string data;  ///< The data directory. A relative path starts at the working directory.
-  /// The node's preference in leader elections, 0 to 100. A node with priority 0 never leads.
+  /// The node's preference in leader elections, 1 to 100.
   unsigned priority = 1;
   /// The network interface for virtual addresses (active-passive failover), or empty.
   std::string interface;

@@ -274,29 +274,6 @@ TEST(Planner, CancelsAMoveWhoseJoiningNodeStaysAbsent) {
   EXPECT_EQ(cluster.first("kv").involved_nodes(), (ids{nth(4), nth(1), nth(2)}));
 }
 
-TEST(Planner, CancelsAMoveThatWouldNowRemoveTheLastReplicaThatMayLead) {
-  planned_cluster cluster{4};
-  cluster.place("kv", {group_kind::raft, 3});
-  ASSERT_EQ(cluster.set(0, node_membership::draining), "");
-  cluster.step({});
-  ASSERT_EQ(cluster.first("kv").leaving, nth(0));
-  for (const auto each : {1, 2, 3}) cluster.view.priorities[nth(each)] = 0;
-  for (int round = 0; round < 2; ++round) {
-    cluster.step({});
-    EXPECT_TRUE(cluster.first("kv").has_replica(nth(0))) << "round " << round;
-  }
-}
-
-TEST(Planner, DrainsTheOnlyReplicaThatMayLeadFromAnOversizedPartition) {
-  planned_cluster cluster{3};
-  cluster.place("kv", {group_kind::raft, 1});
-  cluster.view.priorities[nth(2)] = 0;
-  cluster.view.placements.at("kv").partitions[0].replicas = {nth(1), nth(2)};
-  ASSERT_EQ(cluster.set(1, node_membership::draining), "");
-  cluster.settle();
-  EXPECT_EQ(cluster.first("kv").replicas, ids{nth(0)});
-}
-
 TEST(Planner, KeepsTheLeavingReplicaIfTheOthersHaveLostTheirQuorum) {
   planned_cluster cluster{3};
   cluster.place("kv", {group_kind::raft, 0});
@@ -423,15 +400,17 @@ TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {
     for (std::size_t i = 0; i < count; ++i) {
       const auto zone = "z" + std::to_string(random() % (1 + seed % 3));
       cluster.join(planned_cluster::name_of(i), zone, "h" + std::to_string(random() % 4));
-      if (i > 0 && random() % 2 == 0) cluster.view.priorities[nth(i)] = 0;
+      if (random() % 2 == 0) cluster.view.priorities[nth(i)] = 2 + i;
     }
     const auto hosts = count_failure_domains(cluster.view.nodes).hosts;
     cluster.place("kv", {group_kind::raft, static_cast<std::uint32_t>(random() % (hosts + 1))}, 2);
+    cluster.place("singleton", {group_kind::lease, 0}, 1);
     cluster.settle();
     const auto drained = random() % count;
     if (!cluster.set(drained, node_membership::draining).empty()) continue;
     cluster.settle();
-    ASSERT_EQ(cluster.counts("kv")[nth(drained)], 0u) << "seed " << seed;
+    for (const auto* group : {"kv", "singleton"})
+      ASSERT_EQ(cluster.counts(group)[nth(drained)], 0u) << group << ", seed " << seed;
   }
 }
 
@@ -441,8 +420,6 @@ TEST(NodeRules, KeepsALeaderAndOneNode) {
   EXPECT_NE(cluster.set(7, node_membership::draining).find("no node \"n007\""), std::string::npos);
   cluster.view.nodes[2].is_witness = true;
   EXPECT_NE(cluster.set(0, node_membership::draining).find("be witnesses"), std::string::npos);
-  cluster.view.priorities[nth(1)] = 0;
-  EXPECT_NE(cluster.set(0, node_membership::draining).find("no leader"), std::string::npos);
   for (const std::size_t i : {2u, 1u, 1u}) EXPECT_EQ(cluster.set(i, node_membership::draining), "");
   EXPECT_NE(cluster.set(0, node_membership::leaving).find("last active"), std::string::npos);
   cluster.settle();

@@ -29,7 +29,7 @@ cluster_view view_with_every_field() {
                      13},
                     {b, "b"},
                     {c, "c"}},
-          .priorities = {{b, 0}},
+          .priorities = {{b, 7}},
           .placements = {{"kv", {group_kind::multi_writer, 1, "x", {moving, {.replicas = {b}}}}}},
           .removed_nodes = {"d"},
           .settings = {"[cluster]", 3},
@@ -46,6 +46,14 @@ TEST(ViewCodec, PreservesEveryField) {
   const auto decoded = decode_view(encode_view(view_with_every_field()));
   ASSERT_TRUE(decoded);
   EXPECT_TRUE(*decoded == view_with_every_field());
+}
+
+TEST(ViewCodec, ReadsAStoredPriorityOfZeroAsTheLowest) {
+  auto view = view_with_every_field();
+  view.priorities = {{node_id_of("a"), 0}};
+  const auto decoded = decode_view(encode_view(view));
+  ASSERT_TRUE(decoded);
+  EXPECT_TRUE(decoded->priorities.empty());
 }
 
 TEST(ViewCodec, RejectsATruncatedView) {

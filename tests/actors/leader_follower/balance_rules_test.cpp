@@ -73,15 +73,16 @@ TEST(PreferredLeader, IsNoneWithoutEligibleNode) {
   EXPECT_TRUE(preferred_leader(3, {}, [](node_id) { return true; }).is_none());
 }
 
-TEST(LeaderOrder, SortsByPriorityAndOmitsPriorityZero) {
+TEST(LeaderOrder, SortsByPriority) {
   // Nodes 96 and 99 have the default priority.
-  const priority_map priorities{{{97}, 0}, {{98}, 7}, {{100}, 3}};
+  const priority_map priorities{{{97}, 2}, {{98}, 7}, {{100}, 3}};
   for (std::uint32_t partition = 0; partition < 50; ++partition) {
     const auto order = leader_order(partition, nodes(5), priorities);
-    ASSERT_EQ(order.size(), 4u);
+    ASSERT_EQ(order.size(), 5u);
     EXPECT_EQ(order[0], node_id{98});
     EXPECT_EQ(order[1], node_id{100});
-    EXPECT_EQ(order[2], node_id{partition % 2 == 0 ? 96u : 99u});
+    EXPECT_EQ(order[2], node_id{97});
+    EXPECT_EQ(order[3], node_id{partition % 2 == 0 ? 96u : 99u});
   }
 }
 
@@ -92,7 +93,7 @@ TEST(LeaderOrder, EqualPrioritiesGiveDefaultOrder) {
 }
 
 TEST(PreferredLeader, SpreadsOverLiveNodesWithHighestPriority) {
-  const priority_map priorities{{{97}, 0}, {{99}, 7}, {{100}, 7}};
+  const priority_map priorities{{{98}, 2}, {{99}, 7}, {{100}, 7}};
   const auto all = [](node_id) { return true; };
   EXPECT_EQ(count_leaderships(36, nodes(4), all).size(), 4u);
   const auto count = [&](const std::function<bool(node_id)>& is_eligible) {
@@ -107,7 +108,7 @@ TEST(PreferredLeader, SpreadsOverLiveNodesWithHighestPriority) {
   EXPECT_EQ(count([](node_id node) { return node.value < 99; }),
             (std::map<node_id, int>{{{98}, 36}}));
   EXPECT_EQ(count([](node_id node) { return node.value < 98; }),
-            (std::map<node_id, int>{{{}, 36}}));
+            (std::map<node_id, int>{{{97}, 36}}));
 }
 
 TEST(Outranked, RequiresLiveNodeWithHigherPriority) {

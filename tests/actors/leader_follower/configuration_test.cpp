@@ -323,24 +323,6 @@ TEST(ConfChange, LeaderTransfersLeadershipBeforeOwnRemoval) {
             conf_change_verdict::rejected);
 }
 
-// Witnesses and nodes with priority 0 cannot lead, so some other voter must remain.
-TEST(ConfChange, KeepsOneVoterThatCanLead) {
-  const group_configuration with{
-      {4}, {voter("a"), voter("b"), voter("c"), of_kind("w", member_kind::witness)}};
-  auto now = healthy_context();
-  now.followers.push_back({node_id_of("w"), true, false, {}});
-  now.zero_priority_nodes = {node_id_of("c")};
-  const auto decision = check_conf_change(with, {conf_change_action::remove, "b"}, now);
-  EXPECT_EQ(decision.verdict, conf_change_verdict::propose) << "a is left: " << decision.text;
-  now.zero_priority_nodes = {node_id_of("b"), node_id_of("c")};
-  const auto last = check_conf_change(with, {conf_change_action::remove, "a"}, now);
-  EXPECT_EQ(last.verdict, conf_change_verdict::rejected);
-  EXPECT_EQ(last.text,
-            "a is the last voter that may lead: the others have priority = 0 or keep no records");
-  EXPECT_EQ(check_conf_change(with, {conf_change_action::remove, "c"}, now).verdict,
-            conf_change_verdict::propose);
-}
-
 TEST(ConfChange, LimitsTheNumberOfMembers) {
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));

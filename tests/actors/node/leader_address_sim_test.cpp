@@ -214,11 +214,10 @@ TEST_P(UnfitNode, IsTriedAgainAfterAllNodesHaveFailed) {
 }
 
 TEST(UnfitLeader, OutranksAPriorityAndAnOperator) {
-  vip_cluster cluster{{.seed = test_seed(), .priorities = {{"a", 9}, {"c", 0}}}};
+  vip_cluster cluster{{.seed = test_seed(), .priorities = {{"a", 9}, {"b", 2}}}};
   ASSERT_TRUE(cluster.held_by("a", 10s));
   cluster.tracker().set_link_up("a", false);
   ASSERT_EQ(steady_holder(cluster), "b");
-  EXPECT_THAT(notices_of(cluster, "b"), HasSubstr("no standby")) << "c may not lead";
   (void)cluster.nodes().transfer_leadership("a");
   ASSERT_TRUE(cluster.settles());
   EXPECT_EQ(cluster.holder(), "b");

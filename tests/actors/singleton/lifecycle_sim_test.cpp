@@ -1,6 +1,7 @@
 // Tests the restarts of a singleton, and how it follows the nodes' priorities, in a whole node.
 #include <understudy/testing.hpp>
 
+#include "runtime/cluster/view_codec.hpp"
 #include "tests/support/simulated_console.hpp"
 
 #include <gmock/gmock.h>
@@ -127,7 +128,7 @@ TEST(PreferredNode, RunsTheSingletonFromTheStart) {
 TEST(PreferredNode, TakesTheSingletonBackOnceItHasBeenStable) {
   for (const auto kind : {fault_kind::kill, fault_kind::pause, fault_kind::partition}) {
     SCOPED_TRACE(to_string(kind));
-    importer_cluster cluster{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}, {"c", 2}}}};
+    importer_cluster cluster{{.seed = test_seed(), .priorities = {{"b", 100}, {"c", 2}}}};
     ASSERT_TRUE(cluster.runs_within(5s, "b"));
     for (int i = 0; i < 5; ++i) {
       cluster.world().play({{{0s, 3s, kind, {"b"}}}});
@@ -157,13 +158,17 @@ TEST(PreferredNode, IsTriedAgainEverMoreRarelyWhileTheSingletonFailsThere) {
 }
 
 TEST(PreferredNode, ChangesWithThePrioritiesOfTheClusterView) {
-  importer_cluster cluster{
-      {.nodes = 6,
-       .seed = test_seed(),
-       .priorities = {{"a", 0}, {"b", 0}, {"c", 0}, {"d", 0}, {"e", 0}, {"f", 0}}}};
-  ASSERT_TRUE(cluster.runs_within(5s));
-  cluster.join("g");  // With the default priority of 1.
-  EXPECT_TRUE(cluster.runs_within(30s, "g"));
+  importer_cluster cluster{{.nodes = 6, .seed = test_seed(), .priorities = {{"a", 2}}}};
+  ASSERT_TRUE(cluster.runs_within(5s, "a"));
+  // The node announcer sends this command after a restart with a changed file.
+  auto& host = cluster.world().node("f");
+  const auto node = host.context();
+  const auto own = *node->view()->find(node->id);
+  const auto raise = [own](message::ClusterCommand::Builder command) {
+    write_node(own, 3, command.initUpdateNode());
+  };
+  host.call([&] { send_cluster_command(*node, raise, [](auto) {}); });
+  EXPECT_TRUE(cluster.runs_within(30s, "f"));
 }
 
 }  // namespace

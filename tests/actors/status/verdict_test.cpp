@@ -104,17 +104,16 @@ TEST_F(Verdict, IsHealthyWithAllReplicas) {
   EXPECT_EQ(verdict(), "healthy: all 3 nodes are up, and every service is available | ");
 }
 
-TEST_F(Verdict, PrefersAHigherPriorityToARecoveryIfAWitnessHasTheNewestEntriesToo) {
+TEST_F(Verdict, NamesAWitnessThatAloneHasTheNewestEntries) {
   const auto verdict_with = [this](std::array<int, 3> last_indexes) {
     for (std::size_t i = 0; i < 3; ++i)
       report(std::string(1, "abc"[i]), "abc",
              replica("follower", "") + R"(,"last_index":)" + std::to_string(last_indexes[i]) +
-                 R"(,"members":[{"kind":"voter","name":"a","priority":1},)"
-                 R"({"kind":"voter","name":"b","priority":0},{"kind":"witness","name":"c"}])");
+                 R"(,"members":[{"kind":"voter","name":"a"},)"
+                 R"({"kind":"voter","name":"b"},{"kind":"witness","name":"c"}])");
     return verdict();
   };
-  EXPECT_THAT(verdict_with({5, 6, 6}), HasSubstr("raise the priority of b above 0"));
-  EXPECT_THAT(verdict_with({5, 6, 7}), HasSubstr("raise the priority of b above 0"));
+  EXPECT_THAT(verdict_with({5, 6, 6}), testing::Not(HasSubstr("cannot lead")));
   EXPECT_THAT(verdict_with({6, 6, 7}), HasSubstr("only c, which cannot lead"));
 }
 

@@ -1,5 +1,4 @@
-// Tests election priorities in a simulated cluster. The simulator checks after every event that a
-// node with priority 0 neither campaigns nor leads (cluster_options::priorities).
+// Tests election priorities in a simulated cluster.
 // leader_follower/sweep_test.cpp tests priorities under random faults.
 #include <understudy/testing.hpp>
 
@@ -149,60 +148,22 @@ TEST(Priority, PartitionsAreSpreadOverTheHighest) {
       30s));
 }
 
-TEST(PriorityZero, IsRejectedAsALeadershipTransferTarget) {
-  auto cluster = cluster_with({{"c", 0}});
-  ASSERT_TRUE(cluster.wait_for_leader());
-  cluster.advance(1s);
-  const auto before = leader_epoch(cluster);
-  cluster.request_leadership_transfer("c");
-  cluster.advance(2s);
-  EXPECT_EQ(leader_epoch(cluster), before);
-  EXPECT_EQ(cluster.world().coverage().count(coverage_point::leadership_transfer_aborted), 0u)
-      << "the transfer must be rejected without an attempt";
-}
-
-TEST(PriorityZero, IsNotChosenAsSuccessorByAStoppingLeader) {
-  auto cluster = cluster_with({{"a", 3}, {"c", 0}});
+TEST(Priority, LowestLeadsIfOnlyItHasTheNewestEntries) {
+  auto cluster = cluster_with({{"a", 100}, {"b", 2}});
   ASSERT_TRUE(leads_within(cluster, "a", 20s));
-  cluster.advance(1s);
-  ASSERT_TRUE(cluster.node("a").stop());
-  ASSERT_TRUE(cluster.wait_for_leader());
-  EXPECT_EQ(cluster.leader(), "b");
+  cluster.node("b").crash();
+  auto added = cluster.client_at("a").call<counter::Add, counter::Total>(
+      [](counter::Add::Builder to) { to.setAmount(1); });
+  cluster.advance(2s);
+  ASSERT_TRUE(added.done()) << added.error_message();
+  cluster.node("a").crash();
+  cluster.node("b").start();
+  EXPECT_TRUE(leads_within(cluster, "c", 10s));
 }
 
-// If only b and c held an entry after a's crash, a could not win an election. Because b and c must
-// never lead, the group would stay without a leader forever. Found by seed 8 of
-// FiveStormEverything.
-TEST(PriorityZero, ReceivesNoEntryBeforeAnElectableNodeHasStoredIt) {
-  auto cluster = cluster_with({{"b", 0}, {"c", 0}});
-  ASSERT_TRUE(leads_within(cluster, "a", 5s));
-  const auto add = [&] {
-    return cluster.client_at("b").call<counter::Add, counter::Total>(
-        [](counter::Add::Builder to) { to.setAmount(1); });
-  };
-  auto before = add();
-  cluster.advance(1s);
-  ASSERT_TRUE(before.done()) << before.error_message();
-  cluster.node("a").disk().hang();
-  auto meanwhile = add();
-  cluster.advance(200ms);
-  EXPECT_FALSE(meanwhile.completed());
-  cluster.node("a").crash();
-  cluster.node("a").disk().unhang();
-  cluster.node("a").start();
-  EXPECT_TRUE(leads_within(cluster, "a", 5s));
-  cluster.run_liveness_phase();
-}
-
-TEST(PriorityZero, WaitsForAnElectableNode) {
-  auto cluster = cluster_with({{"b", 0}, {"c", 0}});
-  ASSERT_TRUE(cluster.wait_for_leader());
-  cluster.advance(1s);
-  cluster.node("a").crash();
-  cluster.advance(20s);
-  EXPECT_EQ(cluster.leader(), "");
-  cluster.node("a").start();
-  EXPECT_TRUE(leads_within(cluster, "a", 10s)) << "nodes with priority 0 still vote";
+TEST(Priority, MustBeFromOneToOneHundred) {
+  for (const auto priority : {0u, 101u})
+    EXPECT_THROW(cluster_with({{"a", priority}}), std::invalid_argument);
 }
 
 }  // namespace

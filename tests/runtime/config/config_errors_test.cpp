@@ -67,31 +67,16 @@ TEST(ConfigError, RejectsInvalidWitnesses) {
 }
 
 TEST(ConfigError, RejectsInvalidPriorities) {
-  const auto error_with = [](const std::string& a, const std::string& b, const std::string& c,
-                             const std::string& witnesses = "") {
-    std::string text = witnesses;
-    char name = 'a';
-    for (const auto& priority : {a, b, c}) {
-      const std::string node{name++};
-      text += "[[node]]\nname = \"" + node +
-              "\"\naddress = \"127.0.0.1:" + std::to_string(7000 + node.front()) +
-              "\"\ndata = \"data/" + node + "\"\npriority = " + priority + "\n";
-    }
-    return after_cluster(text);
-  };
-  EXPECT_EQ(error_with("0", "100", "0"), "accepted");
+  EXPECT_EQ(after_node("priority = 100\n"), "accepted");
+  EXPECT_EQ(after_node("priority = 0\n"),
+            "demo.toml:8: node.priority: must be from 1 to 100, because every node with records "
+            "can lead; write 1, and give the nodes that should lead a higher priority");
   EXPECT_EQ(after_node("priority = -1\n"),
-            "demo.toml:8: node.priority: must be from 0 to 100, is -1");
+            "demo.toml:8: node.priority: must be from 1 to 100, is -1");
   EXPECT_EQ(after_node("priority = 101\n"),
-            "demo.toml:8: node.priority: must be from 0 to 100, is 101");
+            "demo.toml:8: node.priority: must be from 1 to 100, is 101");
   EXPECT_EQ(after_node("priority = \"high\"\n"),
             "demo.toml:8: node.priority: must be an integer, is a string");
-  const std::string no_leader_error =
-      "demo.toml:3: service.kv: no node may lead: every node has priority = 0 or is a witness; set "
-      "a priority above 0 on a node that is not a witness";
-  EXPECT_EQ(error_with("0", "0", "0"), no_leader_error);
-  EXPECT_EQ(error_with("0", "0", "5", "witnesses = [\"c\"]\n"), no_leader_error);
-  EXPECT_EQ(error_with("0", "3", "5", "witnesses = [\"c\"]\n"), "accepted");
 }
 
 TEST(ConfigError, RejectsInvalidMemoryLimits) {

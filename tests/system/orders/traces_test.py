@@ -108,7 +108,7 @@ def main():
     threading.Thread(target=outside.serve_forever, daemon=True).start()
     url = os.environ["ORDERS_PARTNERS_URL"] = f"http://127.0.0.1:{outside.server_port}"
     settings = f'profile = "lan"\n[service.orders]\n[tracing]\nendpoint = "{url}/v1/traces"\nsample = 0'
-    with Cluster(sys.argv[1], settings, node_settings={"c": "priority = 0"}) as cluster:
+    with Cluster(sys.argv[1], settings, node_settings={"a": "priority = 2", "b": "priority = 2"}) as cluster:
         follow_order(cluster)
 
 

@@ -127,24 +127,14 @@ TEST(Recover, KeepsTheBestLogOfAllSurvivors) {
   EXPECT_EQ(run.increment("a", 3), counters);
 }
 
-TEST(Recover, NeverKeepsTheLogOfAWitnessAndWaitsForAPriorityAboveZero) {
+TEST(Recover, NeverKeepsTheLogOfAWitness) {
   auto options = five_voters();
   options.witnesses = 1;
-  options.priorities = {{"a", 0}};
   operated_cluster run{options};
   lose_all_but_a_and(run, "e");
   EXPECT_THAT(run.console.start_recovery({"b", "c", "d"}),
               HasSubstr("continues with the log of a"));
   run.world.run_for(15s);
-  EXPECT_THAT(run.console.status(), HasSubstr("only a, which cannot lead"));
-  // The node announcer sends this command after a restart with a changed file.
-  const auto node = run.node("a").context();
-  const auto raise = [own =
-                          *node->view()->find(node->id)](message::ClusterCommand::Builder command) {
-    write_node(own, 1, command.initUpdateNode());
-  };
-  run.node("a").call([&] { send_cluster_command(*node, raise, [](auto) {}); });
-  run.world.run_for(5s);
   EXPECT_EQ(run.increment("a", 2), counters);
   run.operations.join("f", {}, false);
   EXPECT_EQ(run.settle(), "");

@@ -94,7 +94,7 @@ TEST(LeadershipTransfer, RedirectsTheRequestsThatWaitForTheirTurn) {
 }
 
 TEST(MemberStatus, ReportsPriorityOfEachMember) {
-  sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 0}, {"b", 100}}}};
+  sim_cluster run{{.seed = test_seed(), .priorities = {{"a", 2}, {"b", 100}}}};
   ASSERT_TRUE(run.wait_for_leader(2s));
   auto answer = std::make_shared<std::optional<frame>>();
   run.sim().node("a").spawn([&](caf::actor_system& system, const node_ptr& context) -> caf::actor {
@@ -105,7 +105,7 @@ TEST(MemberStatus, ReportsPriorityOfEachMember) {
   std::map<std::string, unsigned> reported;
   for (auto member : opened.body<message::ServiceStatus>().getMembers())
     reported.emplace(member.getName(), member.getPriority());
-  EXPECT_EQ(reported, (std::map<std::string, unsigned>{{"a", 0}, {"b", 100}, {"c", 1}}));
+  EXPECT_EQ(reported, (std::map<std::string, unsigned>{{"a", 2}, {"b", 100}, {"c", 1}}));
 }
 
 }  // namespace

@@ -121,11 +121,10 @@ cluster_options with_witnesses(cluster_options how, std::size_t witnesses) {
   return how;
 }
 
-/// Gives node a priority 0 and node b the highest priority. Disk loss is disabled, because a group
-/// blocks forever if only node a still has an entry.
+/// Gives node b the highest priority, and node a the lowest.
 cluster_options with_priorities(const cluster_options& how) {
   auto with = without_disk_loss(how);
-  with.priorities = {{"a", 0}, {"b", 100}};
+  with.priorities = {{"b", 100}, {"c", 2}};
   return with;
 }
 

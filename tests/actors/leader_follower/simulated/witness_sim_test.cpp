@@ -150,26 +150,6 @@ TEST_F(Witness, ReceivesEntryOnlyOnceDurableOnFullReplica) {
   cluster.finish();
 }
 
-class WitnessWithPriorityZeroPeer : public Witness {
- protected:
-  WitnessWithPriorityZeroPeer() : Witness(small_segments(), without_lead_for("b")) {}
-  static cluster_options without_lead_for(const std::string& node) {
-    auto how = with_a_witness();
-    how.priorities = {{node, 0}};
-    return how;
-  }
-};
-
-// A copy on node b does not suffice, because b has priority 0 and never campaigns. Node a would
-// lose every election.
-TEST_F(WitnessWithPriorityZeroPeer, ReceivesEntryOnlyOnceDurableOnElectableReplica) {
-  ASSERT_EQ(cluster.leader(), "a");
-  crash_with_unwritten_entries("a");
-  EXPECT_TRUE(cluster.wait_for_leader(3s));
-  cluster.heal_and_expect_progress();
-  cluster.finish();
-}
-
 // A witness has no records, so it cannot serve even stale reads.
 TEST_F(Witness, ForwardsReads) {
   append_one();

@@ -156,12 +156,24 @@ bool decode_target(const char* target, http_request& request) {
   return false;
 }
 
+std::string serialize_http_head(const http_response& response, std::string_view framing) {
+  std::string head;
+  head.reserve(256);
+  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
+  head.append(reason_phrase(response.status)).append("\r\n").append(framing);
+  const auto add = [&head](std::string_view name, std::string_view value) {
+    head.append(name).append(": ");
+    for (const char c : value) head += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
+    head.append("\r\n");
+  };
+  add("Content-Type", response.content_type);
+  for (const auto& [name, value] : response.headers) add(name, value);
+  return std::move(head.append("\r\n"));
+}
+
 std::string serialize_http(const http_response& response) {
-  auto headers = kj_headers_of(response);
-  headers.set(kj::HttpHeaderId::CONNECTION, "close");
-  headers.set(kj::HttpHeaderId::CONTENT_LENGTH, kj::str(response.body.size()));
-  const auto status = static_cast<unsigned>(response.status);
-  return headers.serializeResponse(status, reason_phrase(response.status)).cStr() + response.body;
+  const auto length = "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
+  return serialize_http_head(response, "Connection: close\r\n" + length) + response.body;
 }
 
 std::string serialize_http(const http_request& request, const std::string& host) {

@@ -76,6 +76,9 @@ std::string encode_target(const http_request& request);
 /// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
 bool decode_target(const char* target, http_request& request);
 
+/// Returns the status line and the headers of `response`, with the header lines `framing`. Control
+/// characters in a value become spaces, because a line break would start a new header.
+std::string serialize_http_head(const http_response& response, std::string_view framing);
 /// Returns `response` in wire format, as the last response of a connection.
 std::string serialize_http(const http_response& response);
 /// Returns `request` in wire format, with `host` as the value of the Host header. The request uses

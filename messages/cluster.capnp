@@ -23,6 +23,7 @@ struct ClusterNode {
   certifiedHosts @14 :List(Text);
   joinedAt @15 :UInt64;
   frontends @16 :List(Frontend);
+  directoryId @17 :UInt64;
 
   struct Frontend {
     key @0 :Text;
@@ -157,6 +158,7 @@ struct ClusterCommand {
     cancelMoves @14 :Void;   # Also pauses, because the planner would start the same moves again.
     recover @15 :Recovery;
     addSchemas @16 :AddSchemas;
+    nameDirectory @17 :UInt64;  # The id of the sender's data directory.
   }
 
   struct AddSchemas {

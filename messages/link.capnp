@@ -18,6 +18,7 @@ struct Hello {               # The first frame that each side sends on a connect
   viewVersion @7 :UInt64;    # The version of the sender's committed cluster view, or 0.
   wantsAddresses @8 :Bool;   # Asks whichever node listens for PeerAddresses instead of a link.
   restrictsClients @9 :Bool; # True if the sender's anonymous clients lack the role `operate`.
+  directoryId @10 :UInt64;   # See cluster_identity::directory_id().
 }
 
 struct HelloRejected {  # Rejects a handshake. The sender closes the connection after this frame.
@@ -26,6 +27,7 @@ struct HelloRejected {  # Rejects a handshake. The sender closes the connection 
   # True if the two nodes appear to belong to different clusters of the same name.
   clusterId @2 :UInt64;      # The sender's cluster id, or 0.
   removedByView @3 :UInt64;  # See excluding_version() in runtime/cluster/former_member_mark.hpp.
+  outdatedDirectory @4 :Bool;  # True if that view excludes only the receiver's data directory.
 }
 
 struct PeerAddresses {  # The addresses at which the sender and its peers probably listen.

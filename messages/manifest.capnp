@@ -29,6 +29,7 @@ struct Manifest {
       diverged @14 :Bool;
       witness @15 :Bool;
     }
+    directoryId @16 :UInt64;   # The file "cluster_id/DIRECTORY"; see former_member_mark.hpp.
   }
 
   struct Member {

@@ -100,6 +100,8 @@ result<std::string> apply_command(cluster_metadata& state, message::ClusterComma
     case kind::UPDATE_MISSING_GROUPS:
       return update_missing_groups(state.view, context.sender,
                                    read_names(command.getUpdateMissingGroups()));
+    case kind::NAME_DIRECTORY:
+      return name_directory(state.view, context.sender, command.getNameDirectory());
     case kind::ADD_SCHEMAS: return store_schemas(state.view, command.getAddSchemas());
     case kind::DRAIN: return change_membership(command.getDrain(), node_membership::draining);
     case kind::UNDRAIN: return change_membership(command.getUndrain(), node_membership::active);

@@ -112,6 +112,8 @@ class node_announcer final : public node_actor {
     own.is_witness = known.is_witness;
     own.certified_hosts = known.certified_hosts;
     own.file_keys = known.file_keys;
+    own.joined_at = known.joined_at;
+    own.directory_id = known.directory_id;
     if (own.is_witness) own.host.clear();
     const bool has_moved =
         own != known || local_.priority != raft::rules::priority_of(own.id, view.priorities);

@@ -1,6 +1,7 @@
 #include "actors/cluster/node_rules.hpp"
 
 #include "actors/cluster/room_rules.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
 #include "runtime/mutants.hpp"
@@ -210,6 +211,13 @@ result<std::string> update_missing_groups(cluster_view& view, node_id node,
   for (const auto& [name, group] : view.placements)
     if (name != metadata_group_name && std::ranges::count(names, name) > 0)
       entry->missing_groups.push_back(name);
+  return std::string{};
+}
+
+result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id) {
+  for (auto& each : view.nodes)
+    if (each.id == node && directory_generation(id) > directory_generation(each.directory_id))
+      each.directory_id = id;
   return std::string{};
 }
 

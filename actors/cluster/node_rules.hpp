@@ -40,6 +40,10 @@ result<std::string> revoke_node(cluster_view& view, const std::string& name,
 result<std::string> update_missing_groups(cluster_view& view, node_id node,
                                           const std::vector<std::string>& names);
 
+/// Records the directory `id` for `node`, unless the view already names a directory of the same or
+/// a later generation (runtime/cluster/former_member_mark.hpp).
+result<std::string> name_directory(cluster_view& view, node_id node, std::uint64_t id);
+
 /// Removes each leaving node on which no partition depends any more. An unreachable leaving node
 /// no longer has to hand over its multi-writer entries. Dropped groups do not count, so their
 /// assignments may name nodes that the view lacks.

@@ -158,6 +158,10 @@ class view_agent final : public node_actor {
   void accept_view(cluster_view view) {
     const auto own = node().view();
     if (view.version <= std::max(received_version_, own->version)) return;
+    // The view is not stored, because it could make the node delete replicas.
+    if (names_newer_directory(view, node().id, node().identity->directory_id()) &&
+        !is_replaced_in(view, *own, node().id))
+      return stop_as_former_member(node(), exclusion::directory);
     received_version_ = view.version;
     // A full disk must not delay the removal of a user, so the settings do not wait for the file.
     if (node().settings) node().settings->follow(view);

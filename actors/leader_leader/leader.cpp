@@ -195,24 +195,19 @@ class leader final : public node_actor {
     core_->log_waiting_reason(waiting_reason());
   }
 
-  /// Until the leader has contacted a node of its own cluster, one foreign node keeps the leader
-  /// from starting. A serving leader stops only for a majority, because one node may be wrong.
+  /// Keeps a node from serving the volume of another cluster. The node is the stray one only if it
+  /// has heard no peer, and foreign nodes answer at most addresses of its group. Foreign nodes that
+  /// merely connect to this node prove nothing, and must not stop it.
   void check_for_foreign_nodes() {
     const auto peers = core_->replication().peers().all();
-    if (std::ranges::any_of(peers, [](const auto& each) { return each.incarnation != 0; }))
-      return foreign_cluster_reason_.clear();
+    foreign_cluster_reason_.clear();
+    if (std::ranges::any_of(peers, [](const auto& each) { return each.incarnation != 0; })) return;
     std::size_t foreign_nodes = 0;
-    std::string reason;
     for (const auto& each : peers)
-      if (auto text = node().identity->foreign_reason(each.id, now()); !text.empty()) {
-        ++foreign_nodes;
-        reason = std::move(text);
-      }
-    if (foreign_nodes == 0) return foreign_cluster_reason_.clear();
-    if (!foreign_cluster_reason_.empty()) return;
-    if (core_->is_serving() && foreign_nodes < group_.majority()) return;
-    foreign_cluster_reason_ = std::move(reason);
-    if (core_->is_serving()) core_->stop_serving();
+      if (node().identity->is_address_foreign(each.id, now()) &&
+          ++foreign_nodes == group_.majority())
+        foreign_cluster_reason_ = node().identity->foreign_reason(each.id, now());
+    if (!foreign_cluster_reason_.empty() && core_->is_serving()) core_->stop_serving();
   }
 
   std::string waiting_reason() {

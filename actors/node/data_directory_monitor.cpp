@@ -1,6 +1,9 @@
 #include "actors/node/data_directory_monitor.hpp"
 
+#include "actors/status/admin_actor.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/mutants.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/node/last_copy.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
@@ -8,10 +11,14 @@
 
 #include <caf/actor_system.hpp>
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 #include <map>
 #include <memory>
 #include <stdexcept>
+
+#include "messages/status.capnp.h"
 
 namespace understudy {
 
@@ -45,6 +52,33 @@ last_copies find_last_copies(disk& storage, const std::vector<std::string>& dire
   return found;
 }
 
+/// Returns true if no replica in `status` still waits for the data of its group.
+///
+/// Suppose that nodes a and b boot without their volumes, while node c leads the metadata group. If
+/// node a announced its empty directory at once, node c would commit that entry as soon as the
+/// volumes return, and the cluster would refuse the only directories that form a majority.
+bool has_replaced_old_directory(const node_snapshot& status) {
+  const auto is_waiting = [](const frame& replica) {
+    using enum message::Role;
+    constexpr std::array waiting{OPENING, BOOTSTRAP, RECOVERING, CATCHING_UP, DAMAGED, FROZEN};
+    opened_frame opened{replica};
+    return std::ranges::count(waiting, opened.body<message::ServiceStatus>().getRole()) > 0;
+  };
+  const auto* own = status.cluster->find(status.node);
+  if (own == nullptr) return false;
+  auto replicas = status.services;
+  if (status.metadata) replicas[std::string{metadata_group_name}].emplace(0, *status.metadata);
+  for (const auto& [name, group] : status.cluster->placements) {
+    if (group.kind == group_kind::lease || std::ranges::count(own->missing_groups, name) > 0)
+      continue;
+    for (std::uint32_t i = 0; i < group.partitions.size(); ++i)
+      if (group.partitions[i].has_replica(status.node) &&
+          (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))))
+        return mutant(bug::directory_named_while_empty);
+  }
+  return true;
+}
+
 class data_directory_monitor final : public node_actor {
  public:
   using node_actor::node_actor;
@@ -53,13 +87,15 @@ class data_directory_monitor final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(data_directory_monitor_key());
     schedule_check();
+    // A simulated_cluster has no operator who could empty a directory that is refused.
+    if (node().settings) create_id();
     run_job(
         lane::bulk,
         [disk = node().ports.disk] {
           return find_last_copies(*disk, list_possible_replicas(*disk));
         },
         [this](const last_copies& found) { report(found); });
-    return serve({}, {[this](const membership_ended&) { stop_node(); },
+    return serve({}, {[this](const membership_ended& ended) { stop_node(ended.what); },
                       [this](const last_copy_found& found) {
                         last_copies_.try_emplace(found.directory);
                         check_last_copies();
@@ -68,11 +104,48 @@ class data_directory_monitor final : public node_actor {
 
  private:
   /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
-  void stop_node() {
+  void stop_node(exclusion what) {
+    const auto text = former_member_text(node().name, what);
+    run_job(
+        lane::bulk, [text, disk = node().ports.disk] { return mark_former_member(*disk, text); },
+        [this, text](const status&) { quit(permanent_failure(text)); });
+  }
+
+  /// Keeps the id of a new directory ahead of the view, until a view names it. The node's first
+  /// view may come from a peer that has missed the naming of the previous directory.
+  void create_id() {
+    if (node().identity->directory_id() != 0) return;
+    const auto repeat = [this] { after(node().timing.heartbeat, [this] { create_id(); }); };
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    if (view->generation() == 0 || own == nullptr) return repeat();
+    if (id_ != 0 && own->directory_id == id_) return node().identity->set_directory_id(id_);
+    if (directory_generation(id_) > directory_generation(own->directory_id)) return repeat();
     run_job(
         lane::bulk,
-        [name = node().name, disk = node().ports.disk] { return mark_former_member(*disk, name); },
-        [this](const status&) { quit(permanent_failure(former_member_text(node().name))); });
+        [disk = node().ports.disk, named = own->directory_id,
+         random = node().ports.random->next()] { return renew_directory_id(*disk, named, random); },
+        [this, repeat](const result<std::uint64_t>& stored) {
+          if (stored) id_ = *stored;
+          repeat();
+        });
+  }
+
+  void announce_id() {
+    const auto view = node().view();
+    const auto* own = view->find(node().id);
+    if (own == nullptr || directory_generation(id_) <= directory_generation(own->directory_id) ||
+        view->generation() == 0 || now() < next_announcement_at_)
+      return;
+    const auto announce = [this] {
+      next_announcement_at_ = now() + node().timing.request_timeout;
+      send_cluster_command(
+          node(), [this](auto command) { command.setNameDirectory(id_); }, [](const auto&) {});
+    };
+    post(node().registry->find(admin_key()),
+         node_snapshot_query{[self = handle(), announce](const auto& status) {
+           if (has_replaced_old_directory(*status)) post(self, task{announce});
+         }});
   }
 
   void schedule_check() {
@@ -111,6 +184,7 @@ class data_directory_monitor final : public node_actor {
 
   void on_checked(bool in_place) {
     check_last_copies();
+    if (in_place) announce_id();
     if (in_place) return schedule_check();
     node().ports.log->write(
         severity::event,
@@ -120,6 +194,8 @@ class data_directory_monitor final : public node_actor {
     fail("the data directory was deleted or replaced");
   }
 
+  std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
+  time_point next_announcement_at_{};
   last_copies last_copies_;  ///< Only the directories that have had a last copy at the last check.
 };
 
@@ -131,6 +207,13 @@ caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_pt
     if (node->redo) node->redo->abandon_files();
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
+  }
+  const auto id = open_directory_id(disk, *node->ports.random);
+  node->identity->set_directory_id(id);
+  if (names_newer_directory(*node->view(), node->id, id)) {
+    const auto text = former_member_text(node->name, exclusion::directory);
+    (void)mark_former_member(disk, text);
+    throw std::runtime_error{text};
   }
   if (auto usable = check_membership(disk); !usable) throw std::runtime_error{usable.error().text};
   return system.spawn<data_directory_monitor>(node);

@@ -6,8 +6,9 @@
 /// supervisor then gracefully stops the actors that use the disk, so that leaders transfer
 /// leadership, and restarts these actors on the current contents of the directory.
 ///
-/// The actor also ends a node whose directory belongs to a former member of a recovered cluster.
-/// The actor cannot start on such a directory, so the supervisor gives up.
+/// The actor gives a new directory its id, and has the view name that id (former_member_mark.hpp).
+/// It also ends a node whose directory belongs to a former member. The actor cannot start on such a
+/// directory, so the supervisor gives up.
 ///
 /// While a replica's last copy is set aside, the actor reports it in the verdict (last_copy.hpp).
 

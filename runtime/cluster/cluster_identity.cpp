@@ -11,15 +11,21 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t id_digits = 16;
-/// How long a contact with a foreign node is reported. A running foreign node reconnects at least
-/// once per second.
-constexpr std::chrono::seconds foreign_contact_ttl{10};
 
 }  // namespace
 
-void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point time) {
+void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point time,
+                                           bool was_dialed) {
   std::lock_guard lock{mutex_};
-  foreign_nodes_[node] = {std::move(reason), time};
+  auto& contact = foreign_nodes_[node];
+  contact = {std::move(reason), time, was_dialed ? time : contact.dialed_at};
+}
+
+bool cluster_identity::is_address_foreign(node_id node, time_point now) const {
+  std::lock_guard lock{mutex_};
+  const auto it = foreign_nodes_.find(node);
+  return it != foreign_nodes_.end() && it->second.dialed_at &&
+         now - *it->second.dialed_at <= foreign_contact_ttl;
 }
 
 std::string cluster_identity::foreign_reason(node_id node, time_point now) const {

@@ -22,12 +22,17 @@
 #include <atomic>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 
 namespace understudy {
 
 /// The directory of the cluster id within a data directory.
 inline constexpr const char* cluster_id_directory = "cluster_id";
+
+/// How long a contact with a foreign node is reported. A running foreign node reconnects at least
+/// once per second.
+inline constexpr std::chrono::seconds foreign_contact_ttl{10};
 
 /// Holds this node's cluster id and the recent contacts with foreign nodes (nodes of another
 /// cluster).
@@ -36,9 +41,19 @@ class cluster_identity {
   cluster_id id() const { return id_; }
   void set_id(cluster_id id) { id_ = id; }
 
+  /// Returns the id by which a view can refuse the node's data directory (former_member_mark.hpp).
+  /// Returns 0 if this process has found the directory without an id, and no view has named the
+  /// directory since, because no other directory can be newer.
+  std::uint64_t directory_id() const { return directory_id_; }
+  void set_directory_id(std::uint64_t id) { directory_id_ = id; }
+
   /// Records that a handshake with a node that identifies itself as `node` was rejected, by either
-  /// side, because the two nodes belong to different clusters.
-  void record_foreign_node(node_id node, std::string reason, time_point time);
+  /// side, because the two nodes belong to different clusters. `was_dialed` is true if the foreign
+  /// node has answered at the address of `node`.
+  void record_foreign_node(node_id node, std::string reason, time_point time,
+                           bool was_dialed = false);
+  /// Returns true if a foreign node has answered at the address of `node` in the last 10 seconds.
+  bool is_address_foreign(node_id node, time_point now) const;
   /// Returns why a handshake with `node` was rejected in the last 10 seconds as coming from another
   /// cluster, or an empty string if there was no such rejection. A running node of another cluster
   /// reconnects often enough to keep the reason current.
@@ -48,9 +63,11 @@ class cluster_identity {
   struct foreign_contact {
     std::string reason;
     time_point time;
+    std::optional<time_point> dialed_at;
   };
 
   std::atomic<cluster_id> id_;
+  std::atomic<std::uint64_t> directory_id_ = 0;
   mutable std::mutex mutex_;
   std::map<node_id, foreign_contact> foreign_nodes_;
 };

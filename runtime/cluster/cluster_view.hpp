@@ -69,6 +69,8 @@ struct peer {
   std::uint64_t joined_at = 0;
   /// The addresses of the node's frontends as "host:port", by their keys, such as "dns".
   std::map<std::string, std::string> frontends = {};
+  /// The id of the node's newest data directory (former_member_mark.hpp), or 0 if none is known.
+  std::uint64_t directory_id = 0;
 
   friend bool operator==(const peer&, const peer&) = default;
 };

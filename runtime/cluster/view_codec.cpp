@@ -146,6 +146,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   write_names(node.file_keys, to.initFileKeys(list_size(node.file_keys)));
   write_names(node.certified_hosts, to.initCertifiedHosts(list_size(node.certified_hosts)));
   to.setJoinedAt(node.joined_at);
+  to.setDirectoryId(node.directory_id);
   auto frontends = to.initFrontends(static_cast<unsigned>(node.frontends.size()));
   for (unsigned i = 0; const auto& [key, address] : node.frontends) {
     frontends[i].setKey(key);
@@ -173,7 +174,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .file_keys = read_names(from.getFileKeys()),
           .certified_hosts = read_names(from.getCertifiedHosts()),
           .joined_at = from.getJoinedAt(),
-          .frontends = std::move(frontends)};
+          .frontends = std::move(frontends),
+          .directory_id = from.getDirectoryId()};
 }
 
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {

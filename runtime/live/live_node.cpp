@@ -1,6 +1,7 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -219,6 +220,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   live->disk_->measure_syncs(*context->metrics);
   context->registry = std::make_shared<understudy::actor_registry>();
   context->identity->set_id(load_cluster_id(*context->ports.disk));
+  context->identity->set_directory_id(open_directory_id(**disk, *context->ports.random));
   context->loop = system.loop();
   context->threads = std::make_shared<thread_clocks>();
   call_on_loop(*context->loop, [all = context->threads] { all->add_this_thread("event_loop"); });

@@ -62,7 +62,7 @@ constexpr finding_kind finding_table[] = {
      "start {nodes}, or repair the network<; if {2} is lost for good, add a node with run --join, "
      "and run nodes remove {3}>"},
     {ROW(foreign_node), degraded, "{nodes} {rejects|reject} a foreign node named {0}: {1}",
-     "correct the address or the data directory of {0}"},
+     "correct the address of {0}, or the data directory of {0} or of {nodes}"},
     {ROW(memory_full), degraded,
      "{nodes} {has|have} reached {its|their} memory limit, and {rejects|reject} writes that add "
      "data",

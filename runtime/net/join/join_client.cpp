@@ -212,9 +212,10 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request 
     auto current = preview_join(seed, request, start_timer(1s).get());
     if (!current || current->id != own_id) continue;
     // A node that was removed or replaced learns of that over its links.
-    const bool is_usable = current->view.version > stored.version &&
-                           current->view.find(request.node.id) != nullptr &&
-                           !is_replaced_in(current->view, stored, request.node.id);
+    const bool is_usable =
+        current->view.version > stored.version && current->view.find(request.node.id) != nullptr &&
+        !is_replaced_in(current->view, stored, request.node.id) &&
+        !names_newer_directory(current->view, request.node.id, load_directory_id(storage));
     return is_usable && store_view(storage, current->view) ? current->view : stored;
   }
   return stored;

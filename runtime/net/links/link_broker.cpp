@@ -319,9 +319,9 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   if (const auto rejection = read_rejection(received); rejection && dialed != nullptr) {
     const auto foreign_node = rejection->foreign_node.is_none() ? node_id{} : dialed->id();
     connection->rejection = "the peer rejected the handshake: " + rejection->reason;
-    admission_->report_rejection(
-        dialed->name(), dialed->name(),
-        {connection->rejection, foreign_node, rejection->peer_cluster, rejection->removed_by_view});
+    admission_->report_rejection(dialed->name(), dialed->name(),
+                                 {connection->rejection, foreign_node, rejection->peer_cluster,
+                                  rejection->removed_by_view, rejection->excluded});
     dialed->reconnect().maximize_backoff();
     return disconnect(connection);
   }

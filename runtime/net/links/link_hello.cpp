@@ -1,6 +1,5 @@
 #include "runtime/net/links/link_hello.hpp"
 
-#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/users/user_table.hpp"
 
 #include <algorithm>
@@ -39,6 +38,7 @@ frame make_hello(const node_context& self, const endpoint& address, std::string_
     hello.setClusterId(self.identity->id().value);
     hello.setAddress(to_string(address));
     hello.setViewVersion(committed_version_of(*self.view()));
+    hello.setDirectoryId(self.identity->directory_id());
     hello.setWantsAddresses(wants_addresses);
     const auto users = self.current_users();
     hello.setRestrictsClients(users && users->restricts_anonymous());
@@ -52,6 +52,7 @@ frame make_rejection(const node_context& self, const link_rejection& rejection) 
         body.setForeignCluster(!rejection.foreign_node.is_none());
         body.setClusterId(self.identity->id().value);
         body.setRemovedByView(rejection.removed_by_view);
+        body.setOutdatedDirectory(rejection.excluded == exclusion::directory);
       });
 }
 
@@ -70,7 +71,8 @@ std::optional<hello> read_hello(const frame& f) {
                  .address = truncated_text(body.getAddress(), address_length_max),
                  .view_version = body.getViewVersion(),
                  .wants_addresses = body.getWantsAddresses(),
-                 .restricts_clients = body.getRestrictsClients()};
+                 .restricts_clients = body.getRestrictsClients(),
+                 .directory_id = body.getDirectoryId()};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -84,7 +86,8 @@ std::optional<link_rejection> read_rejection(const frame& f) {
     return link_rejection{truncated_text(body.getReason(), reason_length_max),
                           body.getForeignCluster() ? f.head().from.node : node_id{},
                           {body.getClusterId()},
-                          body.getRemovedByView()};
+                          body.getRemovedByView(),
+                          body.getOutdatedDirectory() ? exclusion::directory : exclusion::node};
   } catch (const kj::Exception&) {
     return std::nullopt;
   }
@@ -93,9 +96,16 @@ std::optional<link_rejection> read_rejection(const frame& f) {
 link_rejection check_former_member(const node_context& self, const hello& handshake) {
   const bool is_same_cluster = handshake.cluster == self.cluster &&
                                (handshake.id.is_none() || handshake.id == self.identity->id());
-  const auto version = excluding_version(*self.view(), handshake.node, handshake.view_version);
-  if (!is_same_cluster || version == 0) return {};
-  return {.reason = former_member_text(handshake.node), .removed_by_view = version};
+  if (!is_same_cluster) return {};
+  const auto view = self.view();
+  if (const auto version = excluding_version(*view, handshake.node, handshake.view_version))
+    return {.reason = former_member_text(handshake.node), .removed_by_view = version};
+  if (view->version <= handshake.view_version ||
+      !names_newer_directory(*view, node_id_of(handshake.node), handshake.directory_id))
+    return {};
+  return {.reason = former_member_text(handshake.node, exclusion::directory),
+          .removed_by_view = view->version,
+          .excluded = exclusion::directory};
 }
 
 link_rejection check_hello(const node_context& self, const hello& handshake,
@@ -110,15 +120,20 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
             "'"};
   if (dialed.empty() && !handshake.wants_addresses && handshake.expected_node != self.name)
     return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
-  if (expected_address == nullptr) return reject_unknown_node(self, handshake);
+  const auto own_id = self.identity->id();
+  const bool has_other_id = !own_id.is_none() && !handshake.id.is_none() && handshake.id != own_id;
+  if (expected_address == nullptr && !has_other_id) return reject_unknown_node(self, handshake);
   // The address of a dialed node needs no check, because this node connected to the expected
   // address.
   auto reason = rules::check_same_cluster(
-      self.cluster, {self.name, self.identity->id(), {}},
+      self.cluster, {self.name, own_id, {}},
       {handshake.node, handshake.id, dialed.empty() ? handshake.address : std::string{}},
-      *expected_address);
+      expected_address ? *expected_address : endpoint{});
   if (reason.empty()) return {};
-  return {std::move(reason), node_id_of(handshake.node), handshake.id};
+  return {.reason = std::move(reason),
+          .foreign_node = node_id_of(handshake.node),
+          .peer_cluster = handshake.id,
+          .foreign_name = handshake.node};
 }
 
 }  // namespace understudy

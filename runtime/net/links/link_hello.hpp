@@ -9,6 +9,7 @@
 #include <understudy/config.hpp>
 
 #include "messages/frame.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/node/context.hpp"
 
 #include <optional>
@@ -38,6 +39,7 @@ struct hello {
   std::uint64_t view_version = 0;  ///< The version of the sender's committed view, or 0.
   bool wants_addresses = false;    ///< True if the sender asks for PeerAddresses instead of a link.
   bool restricts_clients = false;  ///< True if the sender's anonymous clients lack a right.
+  std::uint64_t directory_id = 0;  ///< See cluster_identity::directory_id().
 };
 
 /// The result of validating a handshake. An empty `reason` means that the handshake is accepted.
@@ -48,6 +50,8 @@ struct link_rejection {
   cluster_id peer_cluster = {};  ///< The other node's cluster id, if known.
   /// The version of a view that has removed or replaced the rejected node, or 0.
   std::uint64_t removed_by_view = 0;
+  exclusion excluded = exclusion::node;  ///< What that view excludes.
+  std::string foreign_name = {};         ///< The name of `foreign_node`, which the view may lack.
 };
 
 /// Returns the version of `view` if the metadata group has committed the view, and otherwise 0.
@@ -66,7 +70,8 @@ std::optional<hello> read_hello(const frame& f);
 /// Returns the contents of a HelloRejected frame, or nullopt for any other or malformed frame.
 std::optional<link_rejection> read_rejection(const frame& f);
 
-/// Rejects the sender of `handshake` if this node's view has removed or replaced it.
+/// Rejects the sender of `handshake` if this node's view has removed or replaced it, or its
+/// data directory.
 link_rejection check_former_member(const node_context& self, const hello& handshake);
 
 /// Validates a received Hello, the first message of a connection between two nodes.

@@ -6,6 +6,7 @@
 #include "runtime/config/node_validator.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/unauthenticated_connections.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/node/former_member.hpp"
 
 #include <fmt/format.h>
@@ -157,11 +158,16 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   // older than this node's view may predate a second join under the same name.
   if (!dialed.empty() && reason.peer_cluster == own_cluster &&
       reason.removed_by_view > committed_version_of(*node_->view()))
-    stop_as_former_member(*node_);
+    stop_as_former_member(*node_, reason.excluded);
   const bool foreign = !reason.foreign_node.is_none();
-  if (foreign)
-    node_->identity->record_foreign_node(reason.foreign_node, reason.reason,
-                                         node_->ports.clock->now());
+  const auto now = node_->ports.clock->now();
+  if (foreign && node_->has_node(reason.foreign_node))
+    node_->identity->record_foreign_node(reason.foreign_node, reason.reason, now, !dialed.empty());
+  else if (!reason.foreign_name.empty())
+    node_->notices->replace(
+        "foreign node",
+        {{finding_code::foreign_node, {node_->name}, {reason.foreign_name, reason.reason}}},
+        now + foreign_contact_ttl);
   if (!should_log(std::string{dialed} + reason.reason)) return;
   if (foreign)
     return node_->ports.log->write(

@@ -16,9 +16,11 @@ endpoint address_of(const std::string& name) {
 /// Returns true if the view of `acceptor` excludes `dialer`, which then stops, as in production.
 bool rejects_former_member(const node_context& acceptor, const node_context& dialer) {
   const auto view = acceptor.view();
-  if (view->removed_nodes.empty()) return false;
-  if (excluding_version(*view, dialer.name, 0) <= dialer.view()->version) return false;
-  stop_as_former_member(dialer);
+  if (view->version <= dialer.view()->version) return false;
+  const bool is_removed = excluding_version(*view, dialer.name, 0) != 0;
+  if (!is_removed && !names_newer_directory(*view, dialer.id, dialer.identity->directory_id()))
+    return false;
+  stop_as_former_member(dialer, is_removed ? exclusion::node : exclusion::directory);
   return true;
 }
 
@@ -41,6 +43,8 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   const bool both_ids_known = !acceptor_cluster.is_none() && !dialer_cluster.is_none();
   if (both_ids_known ? acceptor_cluster == dialer_cluster : !dialer.foreign())
     return !rejects_former_member(*acceptor_context, *dialer_context) &&
+           !names_newer_directory(*dialer_context->view(), acceptor_context->id,
+                                  acceptor_context->identity->directory_id()) &&
            !rejects_unknown_node(*acceptor_context, *dialer_context) &&
            !rejects_unknown_node(*dialer_context, *acceptor_context);
   const auto reason = rules::check_same_cluster(
@@ -51,7 +55,7 @@ bool accepts_handshake(const node& acceptor, const node& dialer) {
   acceptor_context->identity->record_foreign_node(dialer_context->id, reason,
                                                   acceptor_context->ports.clock->now());
   dialer_context->identity->record_foreign_node(acceptor_context->id, reason,
-                                                dialer_context->ports.clock->now());
+                                                dialer_context->ports.clock->now(), true);
   return false;
 }
 

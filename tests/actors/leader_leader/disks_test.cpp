@@ -180,8 +180,7 @@ TEST(LeaderLeaderDisks, DataOfAnotherClusterIsNotServed) {
   }
 }
 
-// When two nodes have different cluster ids, either node could be the foreign node. The node that
-// is already serving continues to serve.
+// When two nodes have different cluster ids, either node could be the foreign node.
 TEST(LeaderLeaderDisks, ForeignNodeDoesNotStopAServingNode) {
   simulated_cluster cluster{leaders(2, test_seed()), counter_service};
   ASSERT_TRUE(all_lead(cluster));
@@ -191,13 +190,22 @@ TEST(LeaderLeaderDisks, ForeignNodeDoesNotStopAServingNode) {
   cluster.node("b").start();
   cluster.advance(5s);
   EXPECT_TRUE(leads(cluster, "a"));
-  EXPECT_FALSE(leads(cluster, "b"));
   cluster.node("a").restart();
   cluster.advance(5s);
-  EXPECT_FALSE(leads(cluster, "a"));
-  cluster.node("b").crash();
-  cluster.advance(15s);
-  EXPECT_TRUE(leads(cluster, "a")) << "a must serve again once the foreign node is down";
+  EXPECT_TRUE(leads(cluster, "a"));
+}
+
+// The files of a test cluster name the address of c, whose own peers are down.
+TEST(LeaderLeaderDisks, AForeignMajorityThatConnectsDoesNotStopANode) {
+  simulated_cluster cluster{leaders(3, test_seed()), counter_service};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.advance(5s);
+  for (const auto* node : {"a", "b"}) cluster.node(node).crash();
+  cluster.world().play({{{0s, 20s, fault_kind::foreign_cluster, {"c"}}}, 20s});
+  cluster.advance(1s);
+  cluster.node("c").restart();
+  cluster.advance(10s);
+  EXPECT_TRUE(leads(cluster, "c"));
 }
 
 // The change log of c is corrupt. Node c sets the corrupt files aside and recovers as after a disk

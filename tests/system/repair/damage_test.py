@@ -43,6 +43,7 @@ KINDS = {
     "owner": "MANIFEST",
     "lock": "lock",
     "cluster-id": "cluster_id/MANIFEST",
+    "directory-id": "cluster_id/DIRECTORY",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

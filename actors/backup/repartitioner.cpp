@@ -2,6 +2,7 @@
 
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/key_hash.hpp"
@@ -285,8 +286,7 @@ status repartitioner::rewrite_record(const hidden_record& record, const record_s
     case section::dead: {
       // The id starts with the partition, by which the operator's commands find the letter.
       const stored_message letter{record.value};
-      const auto to =
-          record.home_of(letter->hasEffectId() ? letter->getSender() : letter->getReceiver());
+      const auto to = record.home_of(entities::deciding_entity(*letter));
       return record.write(sink, to, fmt::format("{}-{}", to, name.substr(name.find('-') + 1)),
                           record.value);
     }

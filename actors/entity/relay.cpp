@@ -4,6 +4,7 @@
 #include "actors/entity/work_gauges.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/mutants.hpp"
 
 #include <caf/actor_system.hpp>
@@ -61,7 +62,7 @@ struct channel_progress : relay_step {
 
 /// Returns the entity type that waits for the delivery of `sent`, or an empty string.
 std::string awaiting_entity(message::StoredMessage::Reader sent) {
-  if (!sent.getAnswer().isNone()) return sent.getReceiver().getName();
+  if (is_answer(sent)) return sent.getReceiver().getName();
   return sent.getWantsAnswer() ? sent.getSender().getName().cStr() : "";
 }
 

@@ -2,6 +2,7 @@
 
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <algorithm>
@@ -183,7 +184,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
   void describe_dead_letter(message::StoredMessage::Reader letter) {
     if (letter.getStep() == entities::no_function)
       return;  // finished() has shown the abandoned flow.
-    if (letter.getPurpose() != message::StoredMessage::Purpose::WORK) {
+    if (!entities::is_for_program(letter)) {
       dead_letter_ = "the entity would get a dead letter: " + std::string{letter.getFailure()};
       return;
     }
@@ -219,7 +220,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
   }
 
   bool may_be_cancelled(message::StoredMessage::Reader sent) const {
-    return sent.getTicket() != 0 && !sent.hasEffectId() && open_types_.contains(sent.getType());
+    return sent.getTicket() != 0 && !entities::is_effect(sent) &&
+           open_types_.contains(sent.getType());
   }
 
   void cancel_at_probe(std::uint64_t ticket) {
@@ -238,8 +240,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (sent->getReceiver().getName().cStr() == entity.name &&
         text_of(sent->getReceiver().getKey()) == key)
       return execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
-    if (sent->getPurpose() == message::StoredMessage::Purpose::CANCELLATION)
-      return cancel_at_probe(sent->getTicket());
+    if (entities::is_cancellation(*sent)) return cancel_at_probe(sent->getTicket());
     awaited_answers += sent->getWantsAnswer() ? 1u : 0u;
     show_to_probe(
         *sent, [this, bytes](bool is_done, const std::string& content, const std::string& code) {

@@ -5,6 +5,7 @@
 #include "runtime/entity/inspection.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/execute.hpp"
@@ -162,7 +163,7 @@ class outbox_step {
   /// If the handler of an effect's answer crashes the node, the effect may run and answer again.
   /// Both answers need the same work id, or the crashes would never end.
   work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
-    if (sent.hasAnsweredEffectId())
+    if (is_answer_of_effect(sent))
       return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
                                   sent.getAnsweredEffectId().cStr(), sent.getTicket()));
     return key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,

@@ -2,6 +2,7 @@
 
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"
 #include "runtime/service/unknown_fields.hpp"
@@ -28,31 +29,11 @@ std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   return (key_hash({words.asChars().begin(), words.asChars().size()}) ^ request.getType()) | 1;
 }
 
-/// Returns true unless `pending` is one of the framework's own messages.
-bool is_for_program(StoredMessage::Reader pending) {
-  return pending.getPurpose() == StoredMessage::Purpose::WORK;
-}
-
-bool is_abandonment(StoredMessage::Reader pending) {
-  return pending.getPurpose() == StoredMessage::Purpose::ABANDONMENT;
-}
-
 /// Returns the message::OpenRequest to which a cancellation or an abandonment refers, if it is
 /// open.
 record_bytes find_by_ticket(const outbox& records, StoredMessage::Reader pending) {
   return records.get(section::ticket,
                      owner_at(pending.getReceiver()) + sortable_hex(pending.getTicket()));
-}
-
-/// Returns true for the answer of a compensation that has not succeeded.
-bool is_failed_undo(StoredMessage::Reader pending) {
-  return is_for_program(pending) && pending.getIsUndo() && pending.getAnswer().isRejection();
-}
-
-/// Returns true for an answer or a timer of its receiver's step or undo.
-bool is_input_of_step(StoredMessage::Reader pending) {
-  return pending.getStep() != 0 &&
-         (kind_of(pending) == work_kind::answer || kind_of(pending) == work_kind::timer);
 }
 
 /// Returns true if the step or undo that has sent `answer` may still succeed. It then needs its
@@ -193,7 +174,7 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
 dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const {
   const auto* entity = environment_.find_entity(pending.getReceiver().getName().cStr());
   if (entity == nullptr || !is_for_program(pending)) return {entity};
-  return {entity, entity->find(pending.getType(), !pending.getAnswer().isNone())};
+  return {entity, entity->find(pending.getType(), is_answer(pending))};
 }
 
 std::optional<message::ParkRule::Reader> dispatcher::find_park_rule(StoredMessage::Reader work) {
@@ -211,8 +192,8 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
                        describe(sender), sender.getService().cStr());
   if (work != 0 && find_park_rule(pending)) return {};
   const auto [entity, handler] = find_target(pending);
-  const bool is_cancellation = pending.getPurpose() == StoredMessage::Purpose::CANCELLATION;
-  if (is_abandonment(pending) || (is_cancellation && !find_by_ticket(outbox_, pending))) return {};
+  if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
+    return {};
   bool needs_handler = is_for_program(pending);
   if (entity != nullptr &&
       (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler)) {
@@ -286,7 +267,7 @@ std::optional<std::string> dispatcher::resume_entity(std::string_view owner) {
   const auto work = key_hash(environment_.service_name() + '/' + names.front());
   auto reason = reason_to_wait(work, *pending);
   // After `entities fail`, a message from outside must not hold up the undos behind it.
-  const bool may_park = job->hasFailure() && is_for_program(*pending) &&
+  const bool may_park = is_failed_by_operator(*job) && is_for_program(*pending) &&
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
   if (!reason.empty() && !may_park) return reason;
@@ -362,12 +343,11 @@ std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool onl
 void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
   if (is_abandonment(pending)) return on_abandonment(pending);
   const auto key = text_of(pending.getReceiver().getKey());
-  if (pending.getPurpose() == StoredMessage::Purpose::CANCELLATION)
+  if (is_cancellation(pending))
     return on_cancellation({any_entity(pending.getReceiver().getName().cStr()), key, work}, pending,
                            canceller::sender);
-  if (pending.getPurpose() == StoredMessage::Purpose::CONTINUATION)
-    return runner_.continue_flow({*to.entity, key, work}, pending,
-                                 /*is_replay=*/pending.hasFailure());
+  if (is_continuation(pending))
+    return runner_.continue_flow({*to.entity, key, work}, pending, is_replayed(pending));
   if (to.handler == nullptr && is_for_program(pending) && pending.getNeedsHandler())
     return runner_.skip({*to.entity, key}, pending, "this version lacks the answer's handler");
   const auto answered = pending.getAnswer();
@@ -444,7 +424,7 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
   const stored_message job{outbox_.get(section::job, job_name)};
   const stored_record<message::EntitySummary> summary{
       outbox_.get(section::summary, owner_name(entity, key))};
-  const bool only_frees_undos = job.exists() && !job->hasFailure() && !abandons &&
+  const bool only_frees_undos = job.exists() && !is_failed_by_operator(*job) && !abandons &&
                                 summary->getFlow().getPhase() == message::Flow::Phase::UNDOING &&
                                 find_unknown_step(type, summary->getFlow()).empty();
   if (!only_frees_undos && !runner_.fail_entity({type, key}, reason, abandons)) return false;
@@ -486,15 +466,14 @@ void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_v
     sent.getAnswer().setRejection(shortened(reason));
     if (!code.empty()) sent.setErrorCode(code);
     sent.setHasInternalError(outcome == failed_outcome);
-    sent.setIsAbandoned(pending.hasEffectId() &&
+    sent.setIsAbandoned(is_effect(pending) &&
                         (outcome == abandoned_outcome || outcome == parked_outcome));
   });
 }
 
 /// A flow counts its answers and timers, so these are never dropped without a trace.
 void dispatcher::park(work_id work, StoredMessage::Reader pending, message::ParkRule::Reader rule) {
-  const bool is_awaited =
-      pending.getWantsAnswer() || pending.getStep() != 0 || pending.getTicket() != 0;
+  const bool is_awaited = pending.getWantsAnswer() || is_tracked(pending);
   if ((is_awaited && !mutant(bug::parked_sender_not_answered)) ||
       (!is_awaited && !rule.getDiscards()))
     return fail(work, pending, parked_outcome, "an operator has parked this work");
@@ -532,7 +511,7 @@ void dispatcher::finish_effect(message::OutboxRequest::FinishEffect::Reader resu
     if (result.getHasCrashed()) return runner_.add_dead_letter(0, pending, crashed_twice_text);
     if (!result.hasReply()) {
       // Several writers cannot count their attempts. A dead letter has failed before its replay.
-      const bool is_in_doubt = result.getMayHaveActed() || pending.hasFailure() ||
+      const bool is_in_doubt = result.getMayHaveActed() || has_failed_before(pending) ||
                                environment_.is_multi_writer() ||
                                outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
       const bool is_abandoned =
@@ -585,8 +564,7 @@ std::size_t dispatcher::apply_park_rules(std::string_view name) {
 // -- Dead letters
 
 void dispatcher::replay(StoredMessage::Reader letter) {
-  if (is_failed_undo(letter) || letter.hasEffectId())
-    return send_again(letter, is_failed_undo(letter));
+  if (is_failed_undo(letter) || is_effect(letter)) return send_again(letter);
   if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
   const auto to = find_target(letter);
   try {
@@ -597,23 +575,24 @@ void dispatcher::replay(StoredMessage::Reader letter) {
 }
 
 /// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
-void dispatcher::send_again(StoredMessage::Reader letter, bool is_answer) {
-  const auto to = is_answer ? letter.getSender() : letter.getReceiver();
-  const bool is_effect = letter.hasEffectId() || letter.hasAnsweredEffectId();
+void dispatcher::send_again(StoredMessage::Reader letter) {
+  const bool is_reversed = is_answer(letter);
+  const auto to = is_reversed ? letter.getSender() : letter.getReceiver();
+  const bool is_for_effect = is_effect(letter) || is_answer_of_effect(letter);
   const auto fill = [&](StoredMessage::Builder sent) {
-    sent.setSender(is_answer ? letter.getReceiver() : letter.getSender());
+    sent.setSender(is_reversed ? letter.getReceiver() : letter.getSender());
     sent.setReceiver(to);
     sent.setType(letter.getType());
     sent.setBody(letter.getBody());
-    sent.setWantsAnswer(is_answer || letter.getWantsAnswer());
+    sent.setWantsAnswer(is_reversed || letter.getWantsAnswer());
     copy_marks(letter, sent);
     outbox_.copy_trace(letter, sent);
-    if (is_effect) sent.setFailure(letter.getFailure());
-    if (is_effect)
-      sent.setEffectId(is_answer ? letter.getAnsweredEffectId() : letter.getEffectId());
+    if (!is_for_effect) return;
+    sent.setFailure(letter.getFailure());
+    sent.setEffectId(is_reversed ? letter.getAnsweredEffectId() : letter.getEffectId());
   };
   const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
-  if (to.getKey().size() == 0)  // Only an effect has no key.
+  if (is_for_effect)
     return void(outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill));
   const auto partition = environment_.partition_of(receiver, text_of(to.getKey()));
   if (!partition) throw rejected{"this node has no service " + std::string{receiver.service}};
@@ -626,9 +605,9 @@ void dispatcher::discard(StoredMessage::Reader letter) {
                           text_of(letter.getReceiver().getKey())};
   if (letter.getWantsAnswer()) {
     if (outbox_.can_answer(letter)) fail(0, letter, parked_outcome, reason);
-  } else if (letter.getPurpose() == StoredMessage::Purpose::CANCELLATION) {
+  } else if (is_cancellation(letter)) {
     on_cancellation(entity, letter, canceller::discard);
-  } else if (!is_abandonment(letter) && (letter.getStep() != 0 || letter.getTicket() != 0)) {
+  } else if (!is_abandonment(letter) && is_tracked(letter)) {
     runner_.skip(entity, letter, reason);
   }
   records_.use_reserve();

@@ -119,7 +119,7 @@ class dispatcher {
   std::optional<std::string> resume_entity(std::string_view owner);
   /// Returns the entity type `name`, or a type without handlers and steps if this version lacks it.
   const detail::receiver_info& any_entity(std::string_view name);
-  void send_again(message::StoredMessage::Reader letter, bool is_answer);
+  void send_again(message::StoredMessage::Reader letter);
 
   void succeed(message::StoredMessage::Reader pending, std::uint64_t type, std::string_view reply);
   /// Concludes `pending` without success: by an answer if the sender awaits one, and otherwise by a

@@ -50,11 +50,15 @@ void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_
   }
 }
 
-void mark_cancelled(message::StoredMessage::Builder answer) {
-  answer.getAnswer().setRejection(answer.asReader().getSender().getKey().size() == 0
-                                      ? "the effect was cancelled"
-                                      : "the sender has cancelled the request");
-  answer.setIsAbandoned(true);
+/// Answers the send `cancelled` in place of its receiver.
+void answer_as_cancelled(outbox& records, message::StoredMessage::Reader cancelled,
+                         bool is_for_effect) {
+  if (!cancelled.getWantsAnswer()) return;
+  records.answer(cancelled, [&](message::StoredMessage::Builder answer) {
+    answer.getAnswer().setRejection(is_for_effect ? "the effect was cancelled"
+                                                  : "the sender has cancelled the request");
+    answer.setIsAbandoned(true);
+  });
 }
 
 }  // namespace
@@ -460,7 +464,7 @@ void entity_transaction::commit_cancellations() {
   for (const auto& name : cancelled_effects_) {
     const std::string bytes{*records_.get(section::effect, name)};
     const stored_message pending{bytes};
-    if (pending->getWantsAnswer()) records_.answer(*pending, mark_cancelled);
+    answer_as_cancelled(records_, *pending, /*is_for_effect=*/true);
     if (!mutant(bug::cancelled_effect_kept)) records_.erase_effect(name, *pending);
   }
   for (const auto& name : cancelled_requests_) send_cancellation(records_, name);
@@ -522,8 +526,7 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
                  }));
   } else if (staged.is_cancelled) {
     const auto bytes = serialize<message::StoredMessage>(write);
-    if (const stored_message unsent{bytes}; unsent->getWantsAnswer())
-      records_.answer(*unsent, mark_cancelled);
+    answer_as_cancelled(records_, *stored_message{bytes}, staged.is_for_effect);
   } else if (staged.is_for_effect) {
     result.started_effects.push_back(records_.start_effect(staged.destination(), write));
   } else if (staged.table != 0) {

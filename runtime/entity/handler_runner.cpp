@@ -1,6 +1,7 @@
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/key_hash.hpp"
@@ -212,8 +213,7 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();
-        if (pending.getPurpose() != message::StoredMessage::Purpose::CONTINUATION)
-          return flow.skip_handler(std::string{reason}, code);
+        if (!is_continuation(pending)) return flow.skip_handler(std::string{reason}, code);
         if (flow.due_number() != pending.getStep()) return;
         flow.skip_due(run, std::string{reason}, code);
         if (flow.has_ended())
@@ -289,7 +289,7 @@ void handler_runner::add_dead_letter(work_id work, message::StoredMessage::Reade
   const auto text = shortened(reason);
   // A replayed effect that fails again gets the same dead letter id.
   const auto id = records_.add_dead_letter(
-      pending.hasEffectId() ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
+      is_effect(pending) ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
   if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
     count_dead_timer(records_, pending);
   const auto subject = pending.getNumber() == 0

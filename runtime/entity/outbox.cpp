@@ -2,6 +2,7 @@
 
 #include "runtime/ensure.hpp"
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <fmt/format.h>
@@ -162,11 +163,10 @@ void outbox::answer(message::StoredMessage::Reader pending, const message_filler
     sent.setSender(pending.getReceiver());
     sent.setReceiver(to);
     sent.setType(pending.getType());
-    if (pending.getPurpose() == message::StoredMessage::Purpose::WORK)
-      sent.setBody(pending.getBody());
+    if (is_for_program(pending)) sent.setBody(pending.getBody());
     copy_marks(pending, sent);
     copy_trace(pending, sent);
-    if (pending.hasEffectId()) sent.setAnsweredEffectId(pending.getEffectId());
+    if (is_effect(pending)) sent.setAnsweredEffectId(pending.getEffectId());
     set_result(sent);
   });
 }

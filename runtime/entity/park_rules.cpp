@@ -1,6 +1,7 @@
 #include "runtime/entity/park_rules.hpp"
 
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 
 namespace understudy::entities {
 
@@ -36,7 +37,7 @@ bool replace_park_rule(outbox& records, message::ParkRule::Reader changed, bool 
 
 bool matches(message::ParkRule::Reader rule, message::StoredMessage::Reader work) {
   const auto to = work.getReceiver();
-  const auto key = text_of(work.hasEffectId() ? work.getSender().getKey() : to.getKey());
+  const auto key = text_of(deciding_entity(work).getKey());
   return rule.getService() == to.getService() && rule.getReceiver() == to.getName() &&
          (rule.getType() == 0 || rule.getType() == work.getType()) &&
          (rule.getKey().size() == 0 || text_of(rule.getKey()) == key);

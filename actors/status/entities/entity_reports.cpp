@@ -2,6 +2,7 @@
 
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/flow_record.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/json/json.hpp"
 
 #include <capnp/dynamic.h>
@@ -32,7 +33,7 @@ std::string name_of_enumerant(Enum value) {
 
 /// The note of a send has no number, so kind_of() would take it for a timer.
 work_type type_of_awaited(message::StoredMessage::Reader note) {
-  return work_type::of(note.hasEffectId() ? work_kind::effect : work_kind::message, note);
+  return work_type::of(entities::is_effect(note) ? work_kind::effect : work_kind::message, note);
 }
 
 /// Only the receiver knows whether it has refused a cancellation or has set it aside.
@@ -216,7 +217,7 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
                      message::StoredMessage::Reader work) {
   const auto type = work_type::of(entities::kind_of(work), work);
   const auto* handler = host.find_handler(type);
-  if (work.hasEffectId()) out.setId(work.getEffectId());
+  if (entities::is_effect(work)) out.setId(work.getEffectId());
   if (work.hasRequest()) out.setId(work.getRequest().getId());
   const std::string caller = work.getRequest().getCaller().getName();
   out.setKind(name_of(type.kind));

@@ -1,5 +1,6 @@
 #include "runtime/entity/flows/awaited_sends.hpp"
 
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/storage/state/key_hash.hpp"
 
 #include <fmt/format.h>
@@ -12,8 +13,7 @@ namespace {
 /// if this node lacks the receiver's service.
 bool follow_request(outbox& records, message::StoredMessage::Reader note,
                     const outbox::message_filler& fill) {
-  if (note.hasEffectId() || note.getPurpose() != message::StoredMessage::Purpose::WORK)
-    return false;
+  if (is_effect(note) || !is_for_program(note)) return false;
   const auto to = note.getReceiver();
   const auto partition = records.environment().partition_of(
       {to.getService().cStr(), to.getName().cStr()}, text_of(to.getKey()));

@@ -2,6 +2,7 @@
 
 #include <understudy/steps.hpp>
 
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/state/key_hash.hpp"
@@ -231,16 +232,16 @@ void step_runner::fail(std::string reason, std::string code) {
 // -- Answers and timers
 
 void step_runner::on_input(message::StoredMessage::Reader input) {
-  cause_ = input.getAnswer().isNone()                                    ? cause::timer
-           : input.getPurpose() == message::StoredMessage::Purpose::WORK ? cause::answer
-                                                                         : cause::end_of_fan_out;
+  cause_ = !is_answer(input)       ? cause::timer
+           : is_for_program(input) ? cause::answer
+                                   : cause::end_of_fan_out;
   owner_ = input.getStep();
   auto* step = owner();
   is_late_ = owner_ != 0 &&
              (step == nullptr || step->state == status::DONE || step->state == status::FAILED);
   if (step == nullptr) return;
   if (cause_ != cause::timer) return on_answer(*step, input);
-  if (input.hasFailure() && step->dead_timers > 0) --step->dead_timers;
+  if (is_replayed(input) && step->dead_timers > 0) --step->dead_timers;
 }
 
 void step_runner::on_answer(started_step& step, message::StoredMessage::Reader answer) {

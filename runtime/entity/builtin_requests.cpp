@@ -182,9 +182,9 @@ class outbox_step {
       if (!handled.is_duplicate(sent->getProcess(), sent->getCreatedMillis(), sent->getNumber()) ||
           mutant(bug::message_handled_twice)) {
         if (must_yield()) break;
-        if (const auto reason = dispatcher_.receive(work_of(source, *sent), *sent);
-            !reason.empty()) {
-          reply_.setBlocked(reason);
+        if (const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
+            !has_run(result)) {
+          reply_.setBlocked(std::get<waits>(result).cause);
           if (mutant(bug::blocked_message_skipped)) continue;
           break;
         }
@@ -225,19 +225,18 @@ class outbox_step {
     std::vector<capnp::Data::Reader> congested;
     for (const auto each : names) {
       if (must_yield()) break;
-      const auto obstacle = dispatcher_.fire(text_of(each), only_reclaims);
-      // Each firing handles one of the messages that are set aside.
-      if (obstacle == "" &&
-          text_of(each).starts_with(scheduled_name(section::job, resume_job_name(""))))
-        while (!must_yield() && dispatcher_.fire(text_of(each)) == "") continue;
-      if (!obstacle && text_of(each).starts_with(scheduled_name(section::job, "")))
-        congested.push_back(each);
-      if (!obstacle) continue;
-      if (obstacle->empty()) {
+      const auto name = text_of(each);
+      const auto result = dispatcher_.fire(name, only_reclaims);
+      if (has_run(result)) {
         reply_.setTotal(reply_.getTotal() + 1);
-      } else {
-        reply_.setBlocked(*obstacle);
-        waiting.emplace_back(text_of(each));
+        // Each firing handles one of the messages that are set aside.
+        if (name.starts_with(scheduled_name(section::job, resume_job_name(""))))
+          while (!must_yield() && has_run(dispatcher_.fire(name))) continue;
+      } else if (const auto* obstacle = std::get_if<waits>(&result)) {
+        reply_.setBlocked(obstacle->cause);
+        waiting.emplace_back(name);
+      } else if (name.starts_with(scheduled_name(section::job, ""))) {
+        congested.push_back(each);
       }
     }
     set_records(reply_, waiting);

@@ -223,7 +223,7 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
 
 /// A full partition lets the channel wait, so that its senders feel the backpressure. With several
 /// writers, no log would order the messages that are set aside.
-std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
+dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   auto reason = reason_to_wait(work, pending);
   const bool has_log = !environment_.is_multi_writer();
   // Like the operator's command, an abandonment needs no upgrade. It waits only for its request.
@@ -233,14 +233,14 @@ std::string dispatcher::receive(work_id work, StoredMessage::Reader pending) {
     reason = reason_of_aside(pending.getReceiver());
   if (reason.empty()) {
     handle(work, pending);
-    return {};
+    return ran{};
   }
   if (!has_log || environment_.verdict(work) != crash_verdict::run ||
       environment_.aside_bytes() >= environment_.limits().outbox_bytes)
-    return reason;
+    return waits{std::move(reason)};
   note_growth();
   set_aside(outbox_, pending);
-  return {};
+  return ran{};
 }
 
 std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
@@ -252,15 +252,15 @@ std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
 }
 
 /// The job's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
-std::optional<std::string> dispatcher::resume_entity(std::string_view owner) {
+dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const auto job_name = resume_job_name(owner);
   const stored_message job{outbox_.get(section::job, job_name)};
-  if (!job.exists()) return std::nullopt;
+  if (!job.exists()) return nothing_due{};
   const auto names = outbox_.names(section::aside, owner, text_of(job->getJob().getAfter()), 1);
   if (names.empty()) {
     note_reclaiming();
     outbox_.erase(section::job, job_name);
-    return "";
+    return ran{};
   }
   const std::string bytes{*outbox_.get(section::aside, names.front())};
   const stored_message pending{bytes};
@@ -270,13 +270,13 @@ std::optional<std::string> dispatcher::resume_entity(std::string_view owner) {
   const bool may_park = is_failed_by_operator(*job) && is_for_program(*pending) &&
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
-  if (!reason.empty() && !may_park) return reason;
+  if (!reason.empty() && !may_park) return waits{std::move(reason)};
   outbox_.put(section::job, job_name, edited_copy(*job, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
   reason.empty() ? handle(work, *pending) : fail(work, *pending, parked_outcome, reason);
-  return "";
+  return ran{};
 }
 
 void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
@@ -305,39 +305,40 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
 }
 
 /// Erasing a timer and running its handler are one log entry.
-std::optional<std::string> dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
+dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
   const auto part = scheduled.starts_with(".j")   ? section::job
                     : scheduled.starts_with(".r") ? section::reply
                                                   : section::timer;
   const auto name = scheduled.substr(part == section::timer ? 0 : 2);
   const auto stored = outbox_.get(part, name);
-  if (!stored) return std::nullopt;
+  if (!stored) return nothing_due{};
   const std::string bytes{*stored};  // The handler may replace the record.
   const stored_message timer{bytes};
   const auto due_ms = part == section::reply
                           ? timer->getCreatedMillis() + environment_.limits().reply_retention_ms
                           : timer->getDueMillis();
-  if (due_ms > records_.now_ms() && !mutant(bug::timer_fires_early)) return std::nullopt;
+  if (due_ms > records_.now_ms() && !mutant(bug::timer_fires_early)) return nothing_due{};
   const bool is_sweep =
       part == section::job && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
-  if (only_reclaims && !is_sweep && part != section::reply) return std::nullopt;
+  if (only_reclaims && !is_sweep && part != section::reply) return nothing_due{};
   if (part == section::job) {
     if (timer->getJob().getKind() == message::Job::Kind::RESUME_ENTITY)
       return resume_entity(name.substr(resume_job_name("").size()));
-    if (!run_job(*this, name, *timer)) return std::nullopt;
+    if (!run_job(*this, name, *timer)) return nothing_due{};
   } else if (part == section::reply) {
     note_reclaiming();
     outbox_.erase(part, name);
   } else {
     // An approval that was set aside precedes its timeout, once this version can handle it.
-    if (resume_entity(owner_at(timer->getReceiver())) == "") return "";
+    if (has_run(resume_entity(owner_at(timer->getReceiver())))) return ran{};
     const auto work = key_hash(
         fmt::format("{}/{}/{}", environment_.service_name(), timer->getCreatedMillis(), name));
-    if (auto reason = reason_to_wait(work, *timer); !reason.empty()) return reason;
+    if (auto reason = reason_to_wait(work, *timer); !reason.empty())
+      return waits{std::move(reason)};
     if (!mutant(bug::timer_kept_after_firing)) outbox_.erase(part, name);
     handle(work, *timer);
   }
-  return "";
+  return ran{};
 }
 
 void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {

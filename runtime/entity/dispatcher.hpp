@@ -11,6 +11,7 @@
 #include "runtime/entity/park_rules.hpp"
 
 #include <string>
+#include <variant>
 #include <vector>
 
 namespace understudy::entities {
@@ -20,6 +21,20 @@ inline constexpr std::string_view crashed_twice_text = "the handler crashed its 
 
 /// Returns the name under which the work index schedules a timer, a job or the expiry of a reply.
 std::string scheduled_name(section part, std::string_view name);
+
+/// The work has run, or was set aside.
+struct ran {};
+/// The work does not exist, is not due, or waits for a backlog to shrink. Nothing has changed.
+struct nothing_due {};
+/// The work is due, but needs an upgrade or has crashed a node. Nothing has changed.
+struct waits {
+  std::string cause;  ///< A sentence for the operator.
+};
+using dispatch_result = std::variant<ran, nothing_due, waits>;
+
+inline bool has_run(const dispatch_result& result) {
+  return std::holds_alternative<ran>(result);
+}
 
 class dispatcher {
  public:
@@ -34,18 +49,16 @@ class dispatcher {
   /// Returns why the message or timer `pending` cannot be handled yet, or an empty string. Unknown
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
   std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending);
-  /// Handles the next message of a channel, or sets it aside.
-  /// @returns why the whole channel must wait instead, or an empty string.
-  std::string receive(work_id work, message::StoredMessage::Reader pending);
+  /// Handles the next message of a channel, or sets it aside. If the result is `waits`, the whole
+  /// channel must wait.
+  [[nodiscard]] dispatch_result receive(work_id work, message::StoredMessage::Reader pending);
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
   void handle(work_id work, message::StoredMessage::Reader pending);
   /// Fires the timer, runs the job or expires the reply whose scheduled_name() is `scheduled`.
   /// With `only_reclaims`, skips everything but sweeps and expiries.
-  /// @returns nullopt if it is not due, skipped or congested, why it must wait, or an empty string
-  ///   if it has run.
-  std::optional<std::string> fire(std::string_view scheduled, bool only_reclaims = false);
+  dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
 
   /// Handles a dead letter again, or repeats its effect or its undo. Throws `rejected` if the
   /// handler throws.
@@ -114,9 +127,8 @@ class dispatcher {
   void on_abandonment(message::StoredMessage::Reader pending);
   /// Returns why the messages that are set aside for `entity` still wait.
   std::string reason_of_aside(message::EntityAddress::Reader entity);
-  /// Handles the oldest message that is set aside for the entity `owner`. See fire() for the
-  /// result.
-  std::optional<std::string> resume_entity(std::string_view owner);
+  /// Handles the oldest message that is set aside for the entity `owner`.
+  dispatch_result resume_entity(std::string_view owner);
   /// Returns the entity type `name`, or a type without handlers and steps if this version lacks it.
   const detail::receiver_info& any_entity(std::string_view name);
   void send_again(message::StoredMessage::Reader letter);

@@ -200,16 +200,17 @@ class world final : public us::entities::dispatch_environment {
     if (!hidden.get(section::message, name)) return false;
     const std::string bytes{*hidden.get(section::message, name)};
     hidden.erase(section::message, name);
-    if (const auto reason = handlers().receive(++delivered_, *stored_message{bytes});
-        !reason.empty())
-      throw std::logic_error{"the whole channel waits: " + reason};
+    if (const auto result = handlers().receive(++delivered_, *stored_message{bytes});
+        !us::entities::has_run(result))
+      throw std::logic_error{"the whole channel waits: " +
+                             std::get<us::entities::waits>(result).cause};
     return true;
   }
   /// Fires the timers or jobs that are due. Returns false if none has run.
   bool fire(section part) {
     bool has_run = false;
     for (const auto& name : names(part))
-      has_run |= handlers().fire(scheduled_name(part, name)) == "";
+      has_run |= us::entities::has_run(handlers().fire(scheduled_name(part, name)));
     return has_run;
   }
   /// Runs one attempt of a pending effect. Returns false if there is none.

@@ -115,7 +115,7 @@ class one_partition : public testing::Test {
       }
       for (const auto part : {section::timer, section::job, section::reply})
         for (const auto& name : names(part))
-          has_progress |= handlers().fire(scheduled_name(part, name)) == "";
+          has_progress |= us::entities::has_run(handlers().fire(scheduled_name(part, name)));
     }
   }
   void finish_effect(const std::string& name, const char* failure = nullptr) {

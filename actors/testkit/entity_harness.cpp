@@ -273,7 +273,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
       is_done ? result.setReply(data_of(content)) : result.setFailure(content);
       result.setErrorCode(code);
       result.setReplyType(type);
-      execute([&](entities::dispatcher& handlers) { handlers.finish_effect(result); });
+      execute([&](entities::dispatcher& handlers) { handlers.effects().finish(result); });
       settle();
     };
     show_to_probe(*pending, respond,
@@ -283,7 +283,9 @@ class entity_harness::partition final : public entities::dispatch_environment {
                     failure.setKey(data_of(name));
                     failure.setAttempt(attempt);
                     failure.setFailure(text);
-                    execute([&](entities::dispatcher& handlers) { handlers.fail_effect(failure); });
+                    execute([&](entities::dispatcher& handlers) {
+                      handlers.effects().fail_attempt(failure);
+                    });
                     deliveries_.push_back([this, name] { start_attempt(name); });
                     settle();
                   });

@@ -1,6 +1,6 @@
 #include "runtime/entity/builtin_requests.hpp"
 
-#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/dead_letter_resolver.hpp"
 #include "runtime/entity/inbox.hpp"
 #include "runtime/entity/inspection.hpp"
 #include "runtime/entity/jobs.hpp"
@@ -62,7 +62,9 @@ class outbox_step {
         break;
       case OutboxRequest::FETCH_EFFECTS: fetch_effects(request.getFetchEffects()); break;
       case OutboxRequest::FINISH_EFFECT: finish_effect(request.getFinishEffect()); break;
-      case OutboxRequest::FAIL_EFFECT: dispatcher_.fail_effect(request.getFailEffect()); break;
+      case OutboxRequest::FAIL_EFFECT:
+        dispatcher_.effects().fail_attempt(request.getFailEffect());
+        break;
       case OutboxRequest::BARRIER: write_barrier(); break;
       case OutboxRequest::LIST_DEAD_LETTERS:
         list_dead_letters(request.getListDeadLetters().cStr());
@@ -149,7 +151,7 @@ class outbox_step {
     const auto channel = channel_name{owner_.name(), partition_, 0}.text();
     const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
     reply_.setTotal(outbox_.get(section::effect, text_of(result.getKey())) ? 1 : 0);
-    dispatcher_.finish_effect(result);
+    dispatcher_.effects().finish(result);
     if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused() ||
         stored_position(outbox_.get(section::inbox, channel))->getNumber() != last)
       return;
@@ -251,7 +253,7 @@ class outbox_step {
     std::size_t bytes = 0;
     for (const auto name : names) {
       if (bytes >= host_.batch_bytes()) break;
-      has_written |= dispatcher_.start_attempt(text_of(name));
+      has_written |= dispatcher_.effects().start_attempt(text_of(name));
       auto stored = outbox_.get(section::effect, text_of(name));
       found.push_back(stored ? std::move(stored) : record_bytes{std::string_view{}});
       bytes += found.back()->size();
@@ -301,12 +303,12 @@ class outbox_step {
   /// If the handler throws, the whole request is rejected, and so the dead letter stays.
   void replay(std::string_view id) {
     const auto bytes = take_dead_letter(id);
-    dispatcher_.replay(*stored_message{bytes});
+    dead_letter_resolver{dispatcher_}.replay(*stored_message{bytes});
   }
 
   void discard(std::string_view id) {
     const auto bytes = take_dead_letter(id);
-    dispatcher_.discard(*stored_message{bytes});
+    dead_letter_resolver{dispatcher_}.discard(*stored_message{bytes});
   }
 
   void report_events() {

@@ -18,11 +18,6 @@ namespace {
 using message::StoredMessage;
 using canceller = handler_runner::canceller;
 
-// The outcomes in the metrics that also select the kind of an answer.
-constexpr std::string_view failed_outcome = "failed";
-constexpr std::string_view abandoned_outcome = "abandoned";
-constexpr std::string_view parked_outcome = "parked";
-
 /// Returns a hash of a call's type and body, which is never 0.
 std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
@@ -57,12 +52,12 @@ dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
       records_(records),
       outbox_(environment, records),
       runner_(environment, outbox_, [this](const transaction_result& result) {
-        result.only_deletes ? note_reclaiming() : note_growth();
-        for (const auto& name : result.started_effects) apply_park_rules(name);
+        result.only_deletes ? outcomes_.note_reclaiming() : outcomes_.note_growth();
+        for (const auto& name : result.started_effects) effects_.apply_park_rules(name);
       }) {}
 
 void dispatcher::finish() {
-  if (is_reclaiming_ && !may_grow_) records_.use_reserve();
+  if (outcomes_.has_only_reclaimed()) records_.use_reserve();
 }
 
 // -- Client requests
@@ -177,20 +172,13 @@ dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const 
   return {entity, entity->find(pending.getType(), is_answer(pending))};
 }
 
-std::optional<message::ParkRule::Reader> dispatcher::find_park_rule(StoredMessage::Reader work) {
-  // Without its own messages, the framework could not end the flows of a parked entity.
-  if (!is_for_program(work)) return std::nullopt;
-  if (!park_rules_) park_rules_.emplace(outbox_.get(section::park, ""));
-  return find_rule(**park_rules_, work);
-}
-
 std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
   const auto receiver = pending.getReceiver();
   if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
-  if (work != 0 && find_park_rule(pending)) return {};
+  if (work != 0 && outcomes_.find_park_rule(pending)) return {};
   const auto [entity, handler] = find_target(pending);
   if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
     return {};
@@ -238,7 +226,7 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
   if (!has_log || environment_.verdict(work) != crash_verdict::run ||
       environment_.aside_bytes() >= environment_.limits().outbox_bytes)
     return waits{std::move(reason)};
-  note_growth();
+  outcomes_.note_growth();
   set_aside(outbox_, pending);
   return ran{};
 }
@@ -258,7 +246,7 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   if (!job.exists()) return nothing_due{};
   const auto names = outbox_.names(section::aside, owner, text_of(job->getJob().getAfter()), 1);
   if (names.empty()) {
-    note_reclaiming();
+    outcomes_.note_reclaiming();
     outbox_.erase(section::job, job_name);
     return ran{};
   }
@@ -275,14 +263,16 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
-  reason.empty() ? handle(work, *pending) : fail(work, *pending, parked_outcome, reason);
+  reason.empty() ? handle(work, *pending)
+                 : outcomes_.fail(work, *pending, failure_kind::parked, reason);
   return ran{};
 }
 
 void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
-  if (const auto rule = find_park_rule(pending)) return park(work, pending, *rule);
+  if (const auto rule = outcomes_.find_park_rule(pending))
+    return outcomes_.park(work, pending, *rule);
   if (environment_.verdict(work) == crash_verdict::park)
-    return runner_.add_dead_letter(work, pending, crashed_twice_text);
+    return outcomes_.park_after_crashes(work, pending);
   const auto to = find_target(pending);
   try {
     run_message(to, pending, work);
@@ -296,11 +286,11 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
         // The step has too many timers to cancel. A dead letter keeps the channel moving.
       }
     if (cause.reason != message::Reason::INTERNAL_ERROR)
-      return fail(work, pending, "rejected", cause.text, cause.code);
+      return outcomes_.fail(work, pending, failure_kind::rejected, cause.text, cause.code);
     // Only operators see a dead letter, whereas the sender may show its answer to a client.
-    fail(work, pending, failed_outcome,
-         pending.getWantsAnswer() ? cause.text
-                                  : "internal error: " + rejection_from_exception().text);
+    outcomes_.fail(work, pending, failure_kind::internal_error,
+                   pending.getWantsAnswer() ? cause.text
+                                            : "internal error: " + rejection_from_exception().text);
   }
 }
 
@@ -326,7 +316,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
       return resume_entity(name.substr(resume_job_name("").size()));
     if (!run_job(*this, name, *timer)) return nothing_due{};
   } else if (part == section::reply) {
-    note_reclaiming();
+    outcomes_.note_reclaiming();
     outbox_.erase(part, name);
   } else {
     // An approval that was set aside precedes its timeout, once this version can handle it.
@@ -383,7 +373,7 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
       runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");
   if (pending.getWantsAnswer() && (result.request_id.empty() || result.reply))
-    succeed(pending, reply_type, result.reply ? *result.reply : to_bytes(reply));
+    outcomes_.succeed(pending, reply_type, result.reply ? *result.reply : to_bytes(reply));
 }
 
 // -- Cancellations
@@ -448,124 +438,9 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
     }
 }
 
-// -- Outcomes
-
-void dispatcher::succeed(StoredMessage::Reader pending, std::uint64_t type,
-                         std::string_view reply) {
-  outbox_.answer(pending, [&](auto sent) {
-    sent.getAnswer().setReply(data_of(reply));
-    sent.setReplyType(type);
-  });
-}
-
-void dispatcher::fail(work_id work, StoredMessage::Reader pending, std::string_view outcome,
-                      std::string_view reason, const std::string& code) {
-  environment_.count(kind_of(pending), pending, outcome);
-  outcome == parked_outcome ? note_reclaiming() : note_growth();
-  if (!pending.getWantsAnswer()) return runner_.add_dead_letter(work, pending, reason);
-  outbox_.answer(pending, [&](auto sent) {
-    sent.getAnswer().setRejection(shortened(reason));
-    if (!code.empty()) sent.setErrorCode(code);
-    sent.setHasInternalError(outcome == failed_outcome);
-    sent.setIsAbandoned(is_effect(pending) &&
-                        (outcome == abandoned_outcome || outcome == parked_outcome));
-  });
-}
-
-/// A flow counts its answers and timers, so these are never dropped without a trace.
-void dispatcher::park(work_id work, StoredMessage::Reader pending, message::ParkRule::Reader rule) {
-  const bool is_awaited = pending.getWantsAnswer() || is_tracked(pending);
-  if ((is_awaited && !mutant(bug::parked_sender_not_answered)) ||
-      (!is_awaited && !rule.getDiscards()))
-    return fail(work, pending, parked_outcome, "an operator has parked this work");
-  environment_.count(kind_of(pending), pending, parked_outcome);
-  note_reclaiming();
-}
-
-// -- Effects
-
-void dispatcher::end_effect(std::string_view name,
-                            kj::FunctionParam<void(StoredMessage::Reader)> conclude) {
-  const auto stored = outbox_.get(section::effect, name);
-  if (!stored) return;
-  const std::string bytes{*stored};
-  const stored_message pending{bytes};
-  conclude(*pending);
-  outbox_.erase_effect(name, *pending);
-}
-
-/// Suppose that node a starts a charge and crashes, and that the bank rejects the attempt of node b
-/// as a duplicate. Only a count that was committed before the first attempt tells b that the bank
-/// may have acted. Beyond two attempts, the count adds nothing.
-bool dispatcher::start_attempt(std::string_view name) {
-  const stored_message pending{outbox_.get(section::effect, name)};
-  if (!pending->getWantsAnswer() || environment_.is_multi_writer() || pending->getAttempts() > 0 ||
-      outbox_.started_attempts(name, *pending) > 1)
-    return false;
-  outbox_.count_started_attempt(name, *pending);
-  note_reclaiming();  // The effect must run in order to leave the outbox.
-  return true;
-}
-
-void dispatcher::finish_effect(message::OutboxRequest::FinishEffect::Reader result) {
-  end_effect(text_of(result.getKey()), [&](StoredMessage::Reader pending) {
-    if (result.getHasCrashed()) return runner_.add_dead_letter(0, pending, crashed_twice_text);
-    if (!result.hasReply()) {
-      // Several writers cannot count their attempts. A dead letter has failed before its replay.
-      const bool is_in_doubt = result.getMayHaveActed() || has_failed_before(pending) ||
-                               environment_.is_multi_writer() ||
-                               outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
-      const bool is_abandoned =
-          is_in_doubt && pending.getWantsAnswer() && !mutant(bug::earlier_attempt_ignored);
-      return fail(0, pending, is_abandoned ? abandoned_outcome : "rejected",
-                  result.getFailure().cStr(), result.getErrorCode());
-    }
-    environment_.count(work_kind::effect, pending, "done");
-    if (pending.getWantsAnswer())
-      succeed(pending, result.getReplyType(), text_of(result.getReply()));
-  });
-}
-
-/// Storing the number of the attempt, instead of adding 1, makes a repeated request harmless.
-void dispatcher::fail_effect(message::OutboxRequest::FailEffect::Reader attempt) {
-  const auto name = text_of(attempt.getKey());
-  const stored_message pending{outbox_.get(section::effect, name)};
-  if (!pending.exists() || attempt.getAttempt() <= pending->getAttempts()) return;
-  const auto is_last =
-      pending->getAttemptsMax() != 0 && attempt.getAttempt() >= pending->getAttemptsMax();
-  if (!is_last) environment_.count(work_kind::effect, *pending, "retried");
-  if (!mutant(bug::attempts_not_committed) || is_last)
-    outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
-                  changed.setAttempts(attempt.getAttempt());
-                  changed.setFailure(shortened(attempt.getFailure().cStr()));
-                  changed.setFailedMillis(records_.now_ms());
-                  changed.setRetryAtMillis(records_.now_ms() + attempt.getDelayMillis());
-                }));
-  if (is_last)
-    abandon_effect(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
-}
-
-void dispatcher::abandon_effect(std::string_view name, std::string_view reason) {
-  end_effect(name, [&](StoredMessage::Reader pending) {
-    const std::string last_error = pending.getFailure();
-    fail(0, pending, abandoned_outcome,
-         std::string{reason} + (last_error.empty() ? "" : "; the last error was: " + last_error));
-  });
-}
-
-std::size_t dispatcher::apply_park_rules(std::string_view name) {
-  const stored_message effect{outbox_.get(section::effect, name)};
-  if (!effect.exists()) return 0;
-  const auto bytes = effect.bytes().size();
-  if (const auto rule = find_park_rule(*effect))
-    end_effect(name, [&](StoredMessage::Reader pending) { park(0, pending, *rule); });
-  return bytes;
-}
-
 // -- Dead letters
 
-void dispatcher::replay(StoredMessage::Reader letter) {
-  if (is_failed_undo(letter) || is_effect(letter)) return send_again(letter);
+void dispatcher::handle_again(StoredMessage::Reader letter) {
   if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
   const auto to = find_target(letter);
   try {
@@ -575,43 +450,13 @@ void dispatcher::replay(StoredMessage::Reader letter) {
   }
 }
 
-/// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
-void dispatcher::send_again(StoredMessage::Reader letter) {
-  const bool is_reversed = is_answer(letter);
-  const auto to = is_reversed ? letter.getSender() : letter.getReceiver();
-  const bool is_for_effect = is_effect(letter) || is_answer_of_effect(letter);
-  const auto fill = [&](StoredMessage::Builder sent) {
-    sent.setSender(is_reversed ? letter.getReceiver() : letter.getSender());
-    sent.setReceiver(to);
-    sent.setType(letter.getType());
-    sent.setBody(letter.getBody());
-    sent.setWantsAnswer(is_reversed || letter.getWantsAnswer());
-    copy_marks(letter, sent);
-    outbox_.copy_trace(letter, sent);
-    if (!is_for_effect) return;
-    sent.setFailure(letter.getFailure());
-    sent.setEffectId(is_reversed ? letter.getAnsweredEffectId() : letter.getEffectId());
-  };
-  const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
-  if (is_for_effect)
-    return void(outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill));
-  const auto partition = environment_.partition_of(receiver, text_of(to.getKey()));
-  if (!partition) throw rejected{"this node has no service " + std::string{receiver.service}};
-  outbox_.send(receiver.service, *partition, fill);
-}
-
-void dispatcher::discard(StoredMessage::Reader letter) {
-  constexpr std::string_view reason = "an operator has discarded this work";
+void dispatcher::skip(StoredMessage::Reader letter, std::string_view reason) {
   const entity_run entity{any_entity(letter.getReceiver().getName().cStr()),
                           text_of(letter.getReceiver().getKey())};
-  if (letter.getWantsAnswer()) {
-    if (outbox_.can_answer(letter)) fail(0, letter, parked_outcome, reason);
-  } else if (is_cancellation(letter)) {
+  if (is_cancellation(letter))
     on_cancellation(entity, letter, canceller::discard);
-  } else if (!is_abandonment(letter) && is_tracked(letter)) {
+  else if (!is_abandonment(letter) && is_tracked(letter))
     runner_.skip(entity, letter, reason);
-  }
-  records_.use_reserve();
 }
 
 }  // namespace understudy::entities

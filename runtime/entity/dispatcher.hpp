@@ -1,23 +1,19 @@
 #pragma once
-/// Decides the outcome of a partition's calls, messages, timers and effects during one request. The
-/// dispatcher runs each handler through a handler_runner, and then sends the answer or stores a
-/// dead letter. Every send gets at most one answer, because the answer is written in the same log
-/// entry that consumes the message or erases the effect.
+/// Decides the outcome of a partition's calls, messages and timers during one request. The
+/// dispatcher runs each handler through a handler_runner, and then has an outcome_writer send the
+/// answer or store a dead letter. Every send gets at most one answer, because the answer is written
+/// in the same log entry that consumes the message or erases the effect.
 ///
 /// A message that this version of the program cannot handle is *set aside*, with all later messages
 /// to the same entity, so that the other entities behind it in the channel continue.
 
-#include "runtime/entity/handler_runner.hpp"
-#include "runtime/entity/park_rules.hpp"
+#include "runtime/entity/pending_effects.hpp"
 
 #include <string>
 #include <variant>
 #include <vector>
 
 namespace understudy::entities {
-
-/// The failure text of a dead letter that was parked after two crashes.
-inline constexpr std::string_view crashed_twice_text = "the handler crashed its node twice";
 
 /// Returns the name under which the work index schedules a timer, a job or the expiry of a reply.
 std::string scheduled_name(section part, std::string_view name);
@@ -60,12 +56,11 @@ class dispatcher {
   /// With `only_reclaims`, skips everything but sweeps and expiries.
   dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
 
-  /// Handles a dead letter again, or repeats its effect or its undo. Throws `rejected` if the
-  /// handler throws.
-  void replay(message::StoredMessage::Reader letter);
-  /// Lets the sender or the steps that wait for a dead letter continue without it. Runs no code
-  /// of the program, and so always succeeds.
-  void discard(message::StoredMessage::Reader letter);
+  /// Runs the handler of the dead letter of a message or timer. Throws `rejected` if it cannot run,
+  /// or if it throws.
+  void handle_again(message::StoredMessage::Reader letter);
+  /// Lets the receiver of a dead letter continue without it, and runs no code of the program.
+  void skip(message::StoredMessage::Reader letter, std::string_view reason);
 
   /// Fails the running step of an entity for an operator, and cancels the entity's open requests.
   /// The undos follow in the background. Throws `rejected` if a step would stay without its undo,
@@ -78,24 +73,12 @@ class dispatcher {
   void close_request(message::EntityAddress::Reader address, const std::string& id,
                      std::string_view reason);
 
-  /// Records that an attempt of the effect `name` may start once this request is committed.
-  /// @returns false if nothing had to be written.
-  bool start_attempt(std::string_view name);
-  // These functions do nothing if the effect has already ended, so only the first outcome counts.
-  void finish_effect(message::OutboxRequest::FinishEffect::Reader result);
-  void fail_effect(message::OutboxRequest::FailEffect::Reader attempt);
-  void abandon_effect(std::string_view name, std::string_view reason);
-  /// Ends the effect `name` if a park rule selects it. Returns the size of its record.
-  std::size_t apply_park_rules(std::string_view name);
-
-  /// Records that the request has freed memory, or has replaced a message by a dead letter.
-  void note_reclaiming() { is_reclaiming_ = true; }
-  /// Records that the request may add data.
-  void note_growth() { may_grow_ = true; }
   /// Ends a request. A request that has only reclaimed may use the reserves of memory and disk.
   void finish();
 
   outbox& hidden_records() { return outbox_; }
+  outcome_writer& outcomes() { return outcomes_; }
+  pending_effects& effects() { return effects_; }
   /// Returns true if the changes have reached the size at which a request should stop.
   bool is_batch_full() const {
     return runner_.written_bytes() >= environment_.limits().message_bytes;
@@ -119,7 +102,6 @@ class dispatcher {
   bool find_late_reply(const handler_input& input, std::string_view id,
                        message::LateReply::Builder out) const;
   target find_target(message::StoredMessage::Reader pending) const;
-  std::optional<message::ParkRule::Reader> find_park_rule(message::StoredMessage::Reader work);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
   void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
@@ -131,26 +113,14 @@ class dispatcher {
   dispatch_result resume_entity(std::string_view owner);
   /// Returns the entity type `name`, or a type without handlers and steps if this version lacks it.
   const detail::receiver_info& any_entity(std::string_view name);
-  void send_again(message::StoredMessage::Reader letter);
-
-  void succeed(message::StoredMessage::Reader pending, std::uint64_t type, std::string_view reply);
-  /// Concludes `pending` without success: by an answer if the sender awaits one, and otherwise by a
-  /// dead letter. `outcome` is the label in the metrics.
-  void fail(work_id work, message::StoredMessage::Reader pending, std::string_view outcome,
-            std::string_view reason, const std::string& code = {});
-  void park(work_id work, message::StoredMessage::Reader pending, message::ParkRule::Reader rule);
-  /// Calls `conclude(pending)` and erases the effect `name`, if the effect is still pending.
-  void end_effect(std::string_view name,
-                  kj::FunctionParam<void(message::StoredMessage::Reader)> conclude);
 
   dispatch_environment& environment_;
   record_view& records_;
   outbox outbox_;
-  std::optional<stored_park_rules> park_rules_;
   handler_runner runner_;
+  outcome_writer outcomes_{environment_, outbox_, runner_};
+  pending_effects effects_{environment_, outbox_, outcomes_};
   std::unique_ptr<detail::receiver_info> missing_entity_;
-  bool is_reclaiming_ = false;
-  bool may_grow_ = false;
 };
 
 }  // namespace understudy::entities

@@ -130,7 +130,7 @@ class job_step {
 
   /// The cursor keeps RocksDB from reading the tombstones of the earlier steps again.
   void sweep_table() {
-    handlers_.note_reclaiming();
+    handlers_.outcomes().note_reclaiming();
     const auto rows = next_rows();
     for (const auto& row : rows) records_.erase(section::row, row);
     if (rows.size() < job_step_items_max) return finish_table_job();
@@ -152,7 +152,7 @@ class job_step {
   }
 
   void send(std::uint32_t partition, std::string_view key) {
-    handlers_.note_growth();
+    handlers_.outcomes().note_growth();
     records_.send(receiver().service, partition, [&](StoredMessage::Builder sent) {
       sent.setSender(stored_.getSender());
       set_address(sent.initReceiver(), receiver(), key);
@@ -232,17 +232,17 @@ class job_step {
 
   void end_effect() {
     records_.erase(section::job, name_);
-    handlers_.abandon_effect(name_.substr(deadline_job_prefix.size()),
-                             "the effect has not succeeded within its time limit");
+    handlers_.effects().abandon(name_.substr(deadline_job_prefix.size()),
+                                "the effect has not succeeded within its time limit");
   }
 
   void park_effects() {
-    handlers_.note_reclaiming();
+    handlers_.outcomes().note_reclaiming();
     const auto effects = records_.names(section::sent, "", cursor(), job_step_items_max);
     auto each = effects.begin();
     for (std::size_t read_bytes = 0;
          each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
-      read_bytes += handlers_.apply_park_rules(effect_of_sent(*each));
+      read_bytes += handlers_.effects().apply_park_rules(effect_of_sent(*each));
     if (effects.empty()) return records_.erase(section::job, name_);
     job_.setAfter(data_of(*std::prev(each)));
     continue_after(0);
@@ -278,7 +278,7 @@ class job_step {
            if (const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
                effect->getStep() == stored_.getStep() &&
                effect->getPosition() <= stored_.getPosition())
-             handlers_.abandon_effect(effect_of_sent(sent), "the effect was cancelled");
+             handlers_.effects().abandon(effect_of_sent(sent), "the effect was cancelled");
          });
   }
 

@@ -1,7 +1,7 @@
 #include "actors/status/entities/entity_reports.hpp"
 
-#include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/flow_record.hpp"
+#include "runtime/entity/outcome_writer.hpp"
 #include "runtime/entity/stored_work.hpp"
 #include "runtime/json/json.hpp"
 

@@ -3,7 +3,7 @@
 /// test decides when each message, timer and attempt happens, and when the plan changes.
 
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/dead_letter_resolver.hpp"
 #include "tests/actors/entity/flows.hpp"
 #include "tests/runtime/service/map_view.hpp"
 
@@ -158,6 +158,11 @@ class world final : public us::entities::dispatch_environment {
               us::detail::describe_entity<desk>("desk")};
   }
   us::entities::dispatcher handlers() { return {*this, records}; }
+  using resolver = us::entities::dead_letter_resolver;
+  void resolve(decltype(&resolver::replay) action, us::message::StoredMessage::Reader letter) {
+    auto request = handlers();
+    (resolver{request}.*action)(letter);
+  }
   /// Returns the error of `action`, or an empty string.
   static std::string error_of(const std::function<void()>& action) try {
     action();
@@ -218,7 +223,7 @@ class world final : public us::entities::dispatch_environment {
     const auto pending = names(section::effect);
     if (pending.empty()) return false;
     const auto& name = pending[choice % pending.size()];
-    handlers().start_attempt(name);
+    handlers().effects().start_attempt(name);
     const stored_message effect{hidden.get(section::effect, name)};
     last_effect_id = effect->getEffectId();
     if (how != attempt::rejected && how != attempt::unreachable)
@@ -229,12 +234,12 @@ class world final : public us::entities::dispatch_environment {
       auto result = request.initRoot<us::message::OutboxRequest>().initFinishEffect();
       result.setKey(us::data_of(name));
       how == attempt::done ? result.setReply(effect->getBody()) : result.setFailure("409");
-      handlers().finish_effect(result);
+      handlers().effects().finish(result);
     } else if (how != attempt::crash) {
       auto failure = request.initRoot<us::message::OutboxRequest>().initFailEffect();
       failure.setKey(us::data_of(name));
       failure.setAttempt(effect->getAttempts() + 1);
-      handlers().fail_effect(failure);
+      handlers().effects().fail_attempt(failure);
     }
     return true;
   }
@@ -246,8 +251,8 @@ class world final : public us::entities::dispatch_environment {
     if (const stored_message letter{bytes};
         discards && letter->getFailure().startsWith("the flow is abandoned"))
       ++discarded_reports[std::string{us::text_of(letter->getReceiver().getKey())}];
-    if (discards) handlers().discard(*stored_message{bytes});
-    if (discards || error_of([&] { handlers().replay(*stored_message{bytes}); }).empty())
+    if (discards) resolve(&resolver::discard, *stored_message{bytes});
+    if (discards || error_of([&] { resolve(&resolver::replay, *stored_message{bytes}); }).empty())
       hidden.erase(section::dead, letters.front());
     return true;
   }

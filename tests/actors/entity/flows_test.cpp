@@ -5,7 +5,7 @@
 
 #include "actors/client/subscription.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/dead_letter_resolver.hpp"
 #include "runtime/entity/jobs.hpp"
 #include "runtime/entity/node_environment.hpp"
 #include "runtime/node/memory_limit.hpp"
@@ -83,6 +83,11 @@ class one_partition : public testing::Test {
   one_partition() { records_.time_ms = 1'800'000'000'000; }
 
   us::entities::dispatcher handlers() { return {environment_, records_}; }
+  using resolver = us::entities::dead_letter_resolver;
+  void resolve(decltype(&resolver::replay) action, us::message::StoredMessage::Reader letter) {
+    auto request = handlers();
+    (resolver{request}.*action)(letter);
+  }
   template <class Request, class Fill = us::detail::no_fill>
   us::message::LateReply::Reader call(us::entities::invoke_parts parts, Fill fill = {}) {
     capnp::MallocMessageBuilder body;
@@ -124,7 +129,7 @@ class one_partition : public testing::Test {
     result.setKey(us::data_of(name));
     failure ? result.setFailure(failure)
             : result.setReply(us::data_of(us::entities::serialize<Work>([](auto) {})));
-    handlers().finish_effect(result);
+    handlers().effects().finish(result);
   }
   void park(const char* receiver, const char* key = "", bool discards = false) {
     capnp::MallocMessageBuilder message;
@@ -487,8 +492,9 @@ TEST_F(Steps, WaitForAnOperatorIfTheirTimerIsADeadLetter) {
   call<Reset>({"saga", "k"});
   EXPECT_EQ(state("saga").getText(), "awc");
   // Meanwhile, an upgrade has removed the timer's handler.
-  handlers().discard(*stored_message{us::entities::edited_copy(
-      *stored_message{take_dead_letter()}, [](auto timer) { timer.setType(1); })});
+  resolve(&resolver::discard,
+          *stored_message{us::entities::edited_copy(*stored_message{take_dead_letter()},
+                                                    [](auto timer) { timer.setType(1); })});
   relay();
   EXPECT_EQ(state("saga").getText(), "awcCW");
 }
@@ -518,9 +524,9 @@ TEST_F(Steps, WaitForAnOperatorIfAnUndoFails) {
     return id;
   };
   const auto id = fail_undo();
-  handlers().replay(*stored_message{take_dead_letter()});
+  resolve(&resolver::replay, *stored_message{take_dead_letter()});
   EXPECT_EQ(fail_undo(), id);
-  handlers().discard(*stored_message{take_dead_letter()});
+  resolve(&resolver::discard, *stored_message{take_dead_letter()});
   relay();
   EXPECT_EQ(state("saga").getText(), "awWA work");
 }
@@ -586,7 +592,7 @@ TEST_F(Parking, TakesATimerOnlyWhenItIsDue) {
   records_.time_ms += 1000;
   relay();
   EXPECT_EQ(names(section::dead).size(), 1u);
-  handlers().replay(*stored_message{take_dead_letter()});
+  resolve(&resolver::replay, *stored_message{take_dead_letter()});
   EXPECT_EQ(names(section::reply).size(), 1u);
 }
 

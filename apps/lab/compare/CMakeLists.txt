@@ -1,6 +1,6 @@
 # The library behind `lab compare`. Applications link the library to compare failover and
 # replication patterns with their own service.
-understudy_schemas(TARGET us_compare_schemas FILES clients/tracked.capnp real/baselines/etcd.capnp)
+understudy_schemas(TARGET us_compare_schemas FILES clients/tracked.capnp)
 
 file(GLOB_RECURSE compare_sources CONFIGURE_DEPENDS *.cpp)
 understudy_library(compare SOURCES ${compare_sources}

@@ -31,8 +31,7 @@ constexpr const char* simulated_setup_text =
 const std::string real_setup_text =
     "Real processes on one machine, sharing its CPUs and its disk. Power loss is emulated by "
     "disconnecting a node and killing its processes, so unsynced writes survive, unlike in a real "
-    "power loss. Each request uses a new connection: HTTP for Understudy and for etcd (JSON "
-    "gateway), RESP for Redis.\n";
+    "power loss. Each request uses a new HTTP connection.\n";
 
 struct command_options {
   std::string config;
@@ -107,7 +106,7 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
 /// cannot run.
 comparison run_real_comparison(experiment spec) {
   skip_plans(spec.fault_plans, [](const fault_plan& plan) { return real_skip_reason(plan); });
-  for (const auto& each : real_combinations())
+  for (const auto& each : combinations())
     if (const auto reason = real_skip_reason(each); !reason.empty())
       std::cerr << each.name() << " is skipped: " << reason << "\n";
   if (spec.fault_plans.empty())
@@ -133,8 +132,7 @@ int run_and_report(const command_options& args, const experiment& defaults) {
   comparison real;
   if (args.real) {
     real = run_real_comparison(spec);
-    auto agreement = describe_agreement(pair_results(simulated, real));
-    for (const auto& each : real.skipped) agreement += each + "\n";
+    const auto agreement = describe_agreement(pair_results(simulated, real));
     std::cout << "\nWith processes on this machine:\n" << to_text(real) << "\n" << agreement;
     parts.push_back({"processes on one machine", real_setup_text + clients + agreement, &real});
   }

@@ -3,14 +3,12 @@
 #include "actors/node/entity_setup.hpp"
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/parallel.hpp"
-#include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "apps/lab/compare/real/run.hpp"
 #include "apps/lab/compare/simulated/run.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
 
 #include <algorithm>
 #include <mutex>
-#include <set>
 #include <stdexcept>
 #include <thread>
 
@@ -28,7 +26,7 @@ bool supports(const understudy::service& target, const combination& combo) {
 /// this machine. Throws std::invalid_argument if no combination remains.
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
-  for (const auto& each : spec.real_processes ? real_combinations() : combinations()) {
+  for (const auto& each : combinations()) {
     if (!(each.is_stateful() ? spec.service : spec.stateless_service)) continue;
     if (each.is_stateful() && !supports(spec.service(), each)) continue;
     if (spec.real_processes && !real_skip_reason(each).empty()) continue;
@@ -40,8 +38,7 @@ std::vector<combination> select_combinations(const experiment& spec) {
   }
   if (found.empty())
     throw std::invalid_argument{
-        "nothing to compare: select a combination that this service and this machine support, not "
-        "only baseline systems"};
+        "nothing to compare: select a combination that this service and this machine support"};
   return found;
 }
 
@@ -51,7 +48,7 @@ void validate_filters(const std::vector<std::string>& filters) {
   for (const auto& filter : filters) {
     std::string names;
     bool known = false;
-    for (const auto& each : real_combinations()) {
+    for (const auto& each : combinations()) {
       names += "\n  " + each.name();
       known |= each.name().find(filter) != std::string::npos;
     }
@@ -84,33 +81,13 @@ class runner {
     // Real runs execute one at a time on the calling thread, because parallel clusters would
     // compete for the CPUs and because signals are delivered to the calling thread.
     run_in_parallel(run_count_, spec_.real_processes ? 1 : jobs,
-                    [this](std::size_t number) { execute_or_skip(number); });
-    for (const auto combo_index : failed_)
-      std::erase_if(result_.rows, [&](const comparison_row& each) {
-        return each.name == combinations_[combo_index].name();
-      });
-    if (result_.rows.empty()) throw std::runtime_error{result_.skipped.front()};
+                    [this](std::size_t number) { execute_run(number); });
     for (auto& row : result_.rows)
       for (const auto& each : row.by_plan) row.total += each;
     return std::move(result_);
   }
 
  private:
-  /// Executes a run, or drops an unavailable baseline system (etcd, Redis) from the comparison. An
-  /// unavailable Understudy cluster aborts the whole comparison instead.
-  void execute_or_skip(std::size_t number) {
-    const auto combo_index = number % combinations_.size();
-    try {
-      if (!failed_.contains(combo_index)) execute_run(number);
-    } catch (const system_unavailable& e) {
-      if (find_baseline(combinations_[combo_index]) == nullptr) throw;
-      const std::string reason = e.what();
-      failed_.insert(combo_index);
-      result_.skipped.push_back(combinations_[combo_index].name() +
-                                " is skipped: " + reason.substr(0, reason.find('\n')));
-    }
-  }
-
   /// Executes the run with the given number. The first run of each combination measures resource
   /// usage. The later runs cover each pair of fault plan and seed.
   void execute_run(std::size_t number) {
@@ -163,9 +140,6 @@ class runner {
   std::mutex mutex_;
   comparison result_;
   std::size_t completed_runs_ = 0;
-  /// Indexes of the baseline systems that were unavailable. Needs no lock, because real runs
-  /// execute one at a time.
-  std::set<std::size_t> failed_;
 };
 
 void validate_experiment(const experiment& spec) {

@@ -92,8 +92,7 @@ struct resource_usage {
   std::uint64_t memory_bytes = 0;
   /// The bytes that nodes send to other nodes per write.
   double bytes_sent_per_write = 0;
-  /// The disk syncs per write, or nullopt if the system does not count syncs.
-  std::optional<double> syncs_per_write = {};
+  double syncs_per_write = 0;  ///< The disk syncs per write.
   /// The CPU time per write in microseconds, or nullopt in a simulated run.
   std::optional<double> cpu_us_per_write = {};
 

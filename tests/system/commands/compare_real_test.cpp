@@ -1,7 +1,6 @@
 // Runs `lab compare --real`, which injects a fault into real node processes and prints the results
 // next to the simulated results.
 #include "tests/apps/lab/lab_program.hpp"
-#include "tests/support/soak.hpp"
 
 #include <gmock/gmock.h>
 
@@ -33,16 +32,12 @@ class lab_compare_real : public lab_check {
   }
 };
 
-// Only a soak runs Redis too. Redis Sentinel declares a node down after one second, so the Redis
-// outage lasts at least that long.
-TEST_F(lab_compare_real, ComparesWithRedisWhenTheLeaderIsKilled) {
+TEST_F(lab_compare_real, AgreesWithTheSimulationWhenTheLeaderIsKilled) {
   const auto plan = file(
       "length = \"6s\"\n[[fault]]\nat = \"1s\"\nlasts = \"4s\"\nkind = \"kill\"\nnodes = "
       "[\"leader\"]\n");
-  const bool with_redis = understudy::test::is_soak();
   const auto result =
-      run("compare --real --plan " + plan + " --only 'follower quorum, active-active'" +
-          (with_redis ? " 'WAIT 1'" : ""));
+      run("compare --real --plan " + plan + " --only 'follower quorum, active-active'");
   ASSERT_EQ(result.exit_code, 0) << result.errors;
   const auto real = result.out.substr(result.out.find("With processes on this machine"));
   EXPECT_THAT(real, HasSubstr("longest outages agree"));
@@ -57,13 +52,6 @@ TEST_F(lab_compare_real, ComparesWithRedisWhenTheLeaderIsKilled) {
   // The cost table has six columns: nodes, disk, memory, bytes sent, syncs and CPU.
   EXPECT_EQ(own[3].size(), 6u) << real;
   for (const auto price : own[3]) EXPECT_GT(price, 0) << real;
-
-  if (!with_redis) return;
-  if (std::system("command -v redis-server >/dev/null") != 0) GTEST_SKIP() << "no redis-server";
-  const auto redis = rows_of(real, "Redis, WAIT 1, active-passive");
-  ASSERT_EQ(redis.size(), 4u) << real;
-  EXPECT_GT(redis[0].at(answered), 10) << real;
-  EXPECT_GT(redis[0].at(outage), 0.9) << real;
 }
 
 TEST_F(lab_compare_real, RejectsFaultsThatCanOnlyBeSimulated) {

@@ -1,13 +1,22 @@
 #pragma once
-/// Determines the current leader of a system under test from the status reports of the nodes.
-
-#include "apps/lab/compare/real/system_under_test.hpp"
+/// Determines the current leader from the status reports of the nodes.
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
 #include <vector>
 
 namespace understudy::compare {
+
+/// A node's role and the current leader, as reported by the node.
+struct role_report {
+  std::string role;
+  /// The index of the leader, or nullopt if the node knows no leader.
+  std::optional<std::size_t> leader;
+  std::uint64_t epoch = 0;  ///< The epoch of `leader`. A higher epoch is newer.
+};
 
 class leader_tracker {
  public:
@@ -18,7 +27,7 @@ class leader_tracker {
   /// paused.
   void mark_unreachable(std::size_t node) { reports_[node] = {}; }
 
-  /// Returns the index of the leader with the highest epoch (such as a Raft term) among the status
+  /// Returns the index of the leader with the highest epoch among the status
   /// reports of all nodes. Returns 0 if no node has reported a leader.
   std::size_t latest_leader() const {
     const role_report* found = nullptr;

@@ -31,9 +31,9 @@ std::string make_temp_directory() {
 
 }  // namespace
 
-node_processes::node_processes(std::size_t nodes, system_under_test& system,
+node_processes::node_processes(std::size_t nodes, const configure_function& configure,
                                std::unique_ptr<netns_topology> network)
-    : system_(system), directory_(make_temp_directory()), topology_(std::move(network)) {
+    : directory_(make_temp_directory()), topology_(std::move(network)) {
   const auto ports = topology_ ? std::vector<std::uint16_t>{} : free_ports(2 * nodes);
   std::vector<node_layout> layouts;
   for (std::size_t i = 0; i < nodes; ++i) {
@@ -43,37 +43,28 @@ node_processes::node_processes(std::size_t nodes, system_under_test& system,
                        {host, topology_ ? links_port : ports[2 * i]},
                        {host, topology_ ? clients_port : ports[2 * i + 1]},
                        directory_ + "/" + name});
-    nodes_.push_back({layouts.back()});
   }
-  system_.configure(directory_, layouts);
+  const auto programs = configure(directory_, layouts);
+  for (std::size_t i = 0; i < nodes; ++i) nodes_.push_back({layouts[i], programs.at(i)});
 }
 
 node_processes::~node_processes() {
-  kill_all();
+  for (std::size_t i = 0; i < nodes_.size(); ++i) signal(i, SIGKILL);
+  for (auto& each : nodes_)
+    while (each.child.is_running() && !each.child.reap()) ::poll(nullptr, 0, 1);
   std::error_code ignored;
   std::filesystem::remove_all(directory_, ignored);
 }
 
-void node_processes::kill_all() {
-  for (std::size_t i = 0; i < nodes_.size(); ++i) signal(i, SIGKILL);
-  for (auto& each : nodes_)
-    for (auto& proc : each.processes)
-      while (proc.child.is_running() && !proc.child.reap()) ::poll(nullptr, 0, 1);
-}
-
 bool node_processes::start(std::size_t node) {
   auto& each = nodes_.at(node);
-  if (each.stop_signal != 0 && std::ranges::any_of(each.processes, is_alive)) {
+  if (each.stop_signal != 0 && is_alive(each)) {
     signal(node, SIGKILL);
     return false;
   }
-  const auto programs = system_.programs(node);
-  each.processes.resize(programs.size());
   std::optional<netns_topology::scope> guard;
   if (topology_) guard.emplace(*topology_, node, netns_topology::host::node);
-  for (std::size_t i = 0; i < programs.size(); ++i)
-    if (!is_alive(each.processes[i]))
-      each.processes[i].child = child_process::start(programs[i].path, programs[i].args);
+  if (!is_alive(each)) each.child = child_process::start(each.program.path, each.program.args);
   each.paused = false;
   each.stop_signal = 0;
   return true;
@@ -81,31 +72,29 @@ bool node_processes::start(std::size_t node) {
 
 void node_processes::signal(std::size_t node, int signal_number) {
   auto& each = nodes_.at(node);
-  for (const auto& proc : each.processes) proc.child.signal(signal_number);
+  each.child.signal(signal_number);
   if (signal_number == SIGSTOP) each.paused = true;
   if (signal_number == SIGCONT || signal_number == SIGKILL) each.paused = false;
   if (signal_number == SIGTERM || signal_number == SIGKILL) each.stop_signal = signal_number;
 }
 
-bool node_processes::is_alive(process& proc) {
-  if (!proc.child.is_running()) return false;
-  pollfd output{proc.child.output_fd(), POLLIN, 0};
-  while (output.fd >= 0 && ::poll(&output, 1, 0) > 0 && proc.child.read_output(proc.output_tail))
-    if (proc.output_tail.size() > output_tail_bytes_max)
-      proc.output_tail.erase(0, proc.output_tail.size() - output_tail_bytes_max);
-  return !proc.child.reap();
+bool node_processes::is_alive(node& each) {
+  if (!each.child.is_running()) return false;
+  pollfd output{each.child.output_fd(), POLLIN, 0};
+  while (output.fd >= 0 && ::poll(&output, 1, 0) > 0 && each.child.read_output(each.output_tail))
+    if (each.output_tail.size() > output_tail_bytes_max)
+      each.output_tail.erase(0, each.output_tail.size() - output_tail_bytes_max);
+  return !each.child.reap();
 }
 
 bool node_processes::running(std::size_t node) {
   auto& each = nodes_.at(node);
-  const auto alive_count = std::ranges::count_if(each.processes, is_alive);
-  return each.stop_signal != SIGKILL && alive_count > 0 &&
-         alive_count == std::ssize(each.processes);
+  return is_alive(each) && each.stop_signal != SIGKILL;
 }
 
 bool node_processes::dying(std::size_t node) {
   auto& each = nodes_.at(node);
-  return each.stop_signal == SIGKILL && std::ranges::any_of(each.processes, is_alive);
+  return each.stop_signal == SIGKILL && is_alive(each);
 }
 
 void node_processes::partition(std::size_t node, bool one_way) {
@@ -138,38 +127,34 @@ std::uint64_t node_processes::disk_bytes() const {
 
 std::uint64_t node_processes::memory_bytes() const {
   std::uint64_t kib = 0;
-  for (const auto& node : nodes_)
-    for (const auto& each : node.processes) {
-      std::ifstream status{"/proc/" + std::to_string(each.child.pid()) + "/status"};
-      for (std::string line; std::getline(status, line);)
-        if (line.starts_with("VmRSS:")) kib += std::stoull(line.substr(6));
-    }
+  for (const auto& each : nodes_) {
+    std::ifstream status{"/proc/" + std::to_string(each.child.pid()) + "/status"};
+    for (std::string line; std::getline(status, line);)
+      if (line.starts_with("VmRSS:")) kib += std::stoull(line.substr(6));
+  }
   return kib * 1024;
 }
 
 duration node_processes::cpu_time() const {
   std::uint64_t ticks = 0;
-  for (const auto& node : nodes_)
-    for (const auto& each : node.processes) {
-      std::ifstream file{"/proc/" + std::to_string(each.child.pid()) + "/stat"};
-      std::string text{std::istreambuf_iterator<char>{file}, {}};
-      std::istringstream fields{text.substr(std::min(text.rfind(')') + 1, text.size()))};
-      std::string skipped;
-      // Skip to utime and stime, which are fields 14 and 15 in proc(5).
-      for (int i = 3; i < 14; ++i) fields >> skipped;
-      std::uint64_t user = 0, system = 0;
-      fields >> user >> system;
-      ticks += user + system;
-    }
+  for (const auto& each : nodes_) {
+    std::ifstream file{"/proc/" + std::to_string(each.child.pid()) + "/stat"};
+    std::string text{std::istreambuf_iterator<char>{file}, {}};
+    std::istringstream fields{text.substr(std::min(text.rfind(')') + 1, text.size()))};
+    std::string skipped;
+    // Skip to utime and stime, which are fields 14 and 15 in proc(5).
+    for (int i = 3; i < 14; ++i) fields >> skipped;
+    std::uint64_t user = 0, system = 0;
+    fields >> user >> system;
+    ticks += user + system;
+  }
   return std::chrono::duration_cast<duration>(std::chrono::duration<double>(
       static_cast<double>(ticks) / static_cast<double>(::sysconf(_SC_CLK_TCK))));
 }
 
 std::string node_processes::recent_output() const {
   std::string output;
-  for (const auto& node : nodes_)
-    for (const auto& each : node.processes)
-      output += node.layout.name + ":\n" + each.output_tail + "\n";
+  for (const auto& each : nodes_) output += each.layout.name + ":\n" + each.output_tail + "\n";
   return output;
 }
 

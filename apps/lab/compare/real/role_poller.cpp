@@ -7,7 +7,7 @@ namespace understudy::compare {
 using namespace std::chrono_literals;
 
 role_poller::role_poller(node_processes& nodes, socket_transport& transport,
-                         const system_under_test& system)
+                         const understudy_system& system)
     : nodes_(nodes),
       transport_(transport),
       system_(system),
@@ -26,7 +26,7 @@ void role_poller::poll_nodes() {
     const bool is_running = nodes_.running(i);
     if (is_running && !nodes_.paused(i)) {
       transport_.query_node(
-          i, system_.status_request(i),
+          i, "/api/v1/status",
           [this, i](const tcp_client::tcp_response& response) { on_status(i, response); });
       continue;
     }
@@ -39,7 +39,7 @@ void role_poller::poll_nodes() {
 void role_poller::on_status(std::size_t node, const tcp_client::tcp_response& response) {
   // The node may have been killed or paused after the status request was sent.
   if (!response || !nodes_.running(node) || nodes_.paused(node)) return;
-  const auto report = system_.decode_status(node, *response);
+  const auto report = system_.decode_status(*response);
   if (!report) return;
   record_role(node, report->role);
   transport_.leaders().update(node, *report);

@@ -14,7 +14,7 @@ class role_poller {
  public:
   /// All arguments must outlive this object. `transport` must not run any timer after this object
   /// is destroyed.
-  role_poller(node_processes& nodes, socket_transport& transport, const system_under_test& system);
+  role_poller(node_processes& nodes, socket_transport& transport, const understudy_system& system);
 
   /// Discards the node roles recorded so far, and makes the current time the zero point of the role
   /// timeline.
@@ -28,7 +28,7 @@ class role_poller {
 
   node_processes& nodes_;
   socket_transport& transport_;
-  const system_under_test& system_;
+  const understudy_system& system_;
   role_log roles_;
   duration started_at_;
 };

@@ -1,40 +1,16 @@
 #include "apps/lab/compare/real/run.hpp"
 
 #include "apps/lab/compare/observations.hpp"
-#include "apps/lab/compare/real/baselines/baselines.hpp"
 #include "apps/lab/compare/real/testbed.hpp"
 
-#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
 namespace understudy::compare {
 
-namespace {
-
 using namespace std::chrono_literals;
 
-std::vector<combination> with_baselines(std::vector<combination> all) {
-  for (const auto& product : baselines()) {
-    const auto last =
-        std::ranges::find(all.rbegin(), all.rend(), product.combo.failover, &combination::failover);
-    all.insert(last.base(), product.combo);
-  }
-  return all;
-}
-
-}  // namespace
-
-const std::vector<combination>& real_combinations() {
-  static const auto all = with_baselines(combinations());
-  return all;
-}
-
 std::string real_skip_reason(const combination& combo) {
-  if (const auto* product = find_baseline(combo))
-    return find_program(product->program).empty()
-               ? product->program + " is not installed (Debian package " + product->package + ")"
-               : "";
   return combo.uses_vip() && !netns_topology::is_supported()
              ? "a virtual IP address needs network namespaces, which require root, ip and nft"
              : "";
@@ -76,7 +52,7 @@ run_record run_real(const experiment& spec, const combination& combo, const faul
   testbed.advance(spec.clients.timeout + 5s);
   auto final_writes = testbed.clients().read_all(60s);
   if (!final_writes)
-    throw system_unavailable{"some records are unreadable after all faults were healed:\n" +
+    throw std::runtime_error{"some records are unreadable after all faults were healed:\n" +
                              testbed.nodes().recent_output()};
   record.final_writes = std::move(*final_writes);
   record.journaled = testbed.journaled_writes();
@@ -92,7 +68,7 @@ resource_usage measure_real_usage(const experiment& spec, const combination& com
   real_testbed testbed{spec, combo, seed, load, false};
   struct period {
     double sent;
-    std::optional<double> syncs;
+    double syncs;
     double cpu_us;
   };
   const auto measure_period = [&] {
@@ -100,12 +76,9 @@ resource_usage measure_real_usage(const experiment& spec, const combination& com
     const auto cpu = testbed.nodes().cpu_time();
     testbed.advance(length);
     const auto after = testbed.read_traffic();
-    period sample{
-        after.bytes_sent - before.bytes_sent,
-        {},
+    return period{
+        after.bytes_sent - before.bytes_sent, after.syncs - before.syncs,
         std::chrono::duration<double, std::micro>(testbed.nodes().cpu_time() - cpu).count()};
-    if (after.syncs) sample.syncs = *after.syncs - *before.syncs;
-    return sample;
   };
   const auto idle = measure_period();
   testbed.clients().start();
@@ -118,7 +91,7 @@ resource_usage measure_real_usage(const experiment& spec, const combination& com
   usage.memory_bytes = testbed.nodes().memory_bytes();
   if (writes == 0) return usage;
   usage.bytes_sent_per_write = (busy.sent - idle.sent) / writes;
-  if (busy.syncs) usage.syncs_per_write = (*busy.syncs - *idle.syncs) / writes;
+  usage.syncs_per_write = (busy.syncs - idle.syncs) / writes;
   usage.cpu_us_per_write = (busy.cpu_us - idle.cpu_us) / writes;
   return usage;
 }

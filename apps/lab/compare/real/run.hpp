@@ -7,21 +7,16 @@
 #include "apps/lab/compare/combinations.hpp"
 
 #include <string>
-#include <vector>
 
 namespace understudy::compare {
 
-/// Returns the table rows of `lab compare --real`: Understudy's combinations of failover and
-/// replication patterns, and the baselines (other products, such as etcd). Each baseline is listed
-/// after the Understudy rows with the same failover pattern.
-const std::vector<combination>& real_combinations();
 /// Returns the reason why this machine cannot run the given failover and replication patterns, or
 /// the given fault plan, with real processes. Returns an empty string if the run is possible.
 std::string real_skip_reason(const combination& combo);
 std::string real_skip_reason(const fault_plan& plan);
 
 /// Runs the fault plan `plan` under client load with real processes in real time, and returns the
-/// raw data of the run. Throws system_unavailable if the cluster does not serve requests before the
+/// raw data of the run. Throws std::runtime_error if the cluster does not serve requests before the
 /// faults start or after the faults are healed.
 run_record run_real(const experiment& spec, const combination& combo, const fault_plan& plan,
                     std::uint64_t seed);

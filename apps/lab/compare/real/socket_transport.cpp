@@ -16,12 +16,14 @@ void socket_transport::send(std::uint32_t client, std::size_t node,
              });
 }
 
-void socket_transport::query_node(std::size_t node, const tcp_request& request,
+void socket_transport::query_node(std::size_t node, const std::string& path,
                                   std::function<void(const tcp_client::tcp_response&)> callback) {
   std::optional<netns_topology::scope> guard;
   if (nodes_.topology() != nullptr)
     guard.emplace(*nodes_.topology(), node, netns_topology::host::node);
-  loop_.call(request, std::chrono::milliseconds{500}, std::move(callback));
+  const auto& address = nodes_.layout(node).client_address;
+  loop_.call({address, serialize_http(http_request{"GET", path, ""}, to_string(address))},
+             std::chrono::milliseconds{500}, std::move(callback));
 }
 
 }  // namespace understudy::compare

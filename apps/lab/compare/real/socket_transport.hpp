@@ -10,15 +10,14 @@
 #include "apps/lab/compare/clients/client_transport.hpp"
 #include "apps/lab/compare/real/leader_tracker.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"
-#include "apps/lab/compare/real/system_under_test.hpp"
-#include "apps/lab/compare/real/tcp_client.hpp"
+#include "apps/lab/compare/real/understudy_system.hpp"
 
 namespace understudy::compare {
 
 class socket_transport final : public client_transport {
  public:
   /// `nodes` and `system` must outlive this object. `timeout` is the clients' request timeout.
-  socket_transport(node_processes& nodes, const system_under_test& system, bool uses_vip,
+  socket_transport(node_processes& nodes, const understudy_system& system, bool uses_vip,
                    duration timeout)
       : nodes_(nodes),
         system_(system),
@@ -38,15 +37,15 @@ class socket_transport final : public client_transport {
   void send(std::uint32_t client, std::size_t node, std::shared_ptr<const tracked_request> request,
             std::function<void(const node_reply&)> callback) override;
 
-  /// Sends a monitoring request to `node` from the node's own host, so that the request also
+  /// Sends `GET path` to `node` from the node's own host, so that the request also
   /// succeeds during a partition.
-  void query_node(std::size_t node, const tcp_request& request,
+  void query_node(std::size_t node, const std::string& path,
                   std::function<void(const tcp_client::tcp_response&)> callback);
   leader_tracker& leaders() { return leaders_; }
 
  private:
   node_processes& nodes_;
-  const system_under_test& system_;
+  const understudy_system& system_;
   bool uses_vip_;
   duration timeout_;
   tcp_client loop_;

@@ -51,13 +51,8 @@ void tcp_client::call(const tcp_request& request, duration limit,
     return after(0ms, [callback = std::move(callback), reason = std::string{std::strerror(errno)}] {
       callback(unreachable(reason));
     });
-  connections_.push_back({std::move(s),
-                          request.bytes,
-                          {},
-                          request.half_close,
-                          now() + limit,
-                          false,
-                          std::move(callback)});
+  connections_.push_back(
+      {std::move(s), request.bytes, {}, now() + limit, false, std::move(callback)});
 }
 
 bool tcp_client::run_until(const std::function<bool()>& done, duration limit) {
@@ -126,7 +121,6 @@ void tcp_client::send(std::list<connection>::iterator conn) {
   if (count < 0 && !would_block())
     return complete(conn, failure{errc::io_failed, "connection lost while sending"});
   out.erase(0, static_cast<std::size_t>(std::max<ssize_t>(count, 0)));
-  if (out.empty() && conn->half_close) ::shutdown(conn->socket.get(), SHUT_WR);
 }
 
 void tcp_client::receive(std::list<connection>::iterator conn) {

@@ -24,9 +24,6 @@ namespace understudy::compare {
 struct tcp_request {
   endpoint address;
   std::string bytes;
-  /// If true, the client shuts down the sending direction after `bytes`. Needed for servers that do
-  /// not close the connection after the reply.
-  bool half_close = false;
 };
 
 class tcp_client {
@@ -54,7 +51,6 @@ class tcp_client {
     owned_socket socket;
     std::string send_buffer;  ///< The request bytes that have not been sent yet.
     std::string receive_buffer;
-    bool half_close;
     duration deadline;
     bool connected = false;
     std::function<void(const tcp_response&)> callback;

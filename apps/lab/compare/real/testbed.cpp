@@ -1,7 +1,5 @@
 #include "apps/lab/compare/real/testbed.hpp"
 
-#include "apps/lab/compare/real/baselines/baselines.hpp"
-#include "apps/lab/compare/real/understudy_system.hpp"
 #include "runtime/posix/live_disk.hpp"
 
 #include <charconv>
@@ -14,30 +12,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::unique_ptr<system_under_test> make_system(const combination& combo,
-                                               const understudy::service& service,
-                                               bool track_writes) {
-  if (const auto* product = find_baseline(combo))
-    return product->make(find_program(product->program), combo, track_writes);
-  return std::make_unique<understudy_system>(combo, service, track_writes);
-}
-
 std::unique_ptr<netns_topology> make_topology(std::size_t nodes) {
   return netns_topology::is_supported() ? std::make_unique<netns_topology>(nodes) : nullptr;
 }
 
-double sum_counters(std::string_view text, const std::vector<std::string>& names) {
+/// Returns the sum of the samples of the metric `name` in the Prometheus text `text`.
+double sum_counters(std::string_view text, const std::string& name) {
   double sum = 0;
-  for (const auto& name : names) {
-    const auto begin = "\n" + name;
-    for (auto position = text.find(begin); position != text.npos;
-         position = text.find(begin, position + 1)) {
-      const auto line =
-          text.substr(position + 1, text.find_first_of("\r\n", position + 1) - position - 1);
-      const auto number = line.substr(line.find_last_of(" :") + 1);
-      double value = 0;
-      if (std::from_chars(number.begin(), number.end(), value).ec == std::errc{}) sum += value;
-    }
+  const auto begin = "\n" + name;
+  for (auto position = text.find(begin); position != text.npos;
+       position = text.find(begin, position + 1)) {
+    const auto line = text.substr(position + 1, text.find('\n', position + 1) - position - 1);
+    const auto number = line.substr(line.rfind(' ') + 1);
+    double value = 0;
+    if (std::from_chars(number.begin(), number.end(), value).ec == std::errc{}) sum += value;
   }
   return sum;
 }
@@ -60,15 +48,16 @@ real_testbed::real_testbed(const experiment& spec, const combination& combo, std
                            const workload& load, bool track_writes)
     : service_(combo.is_stateful() ? spec.service() : spec.stateless_service()),
       random_(sim::seed_tree{seed}.stream("clients")),
-      system_(make_system(combo, service_, track_writes)),
-      nodes_(spec.nodes, *system_, make_topology(spec.nodes)),
-      transport_(nodes_, *system_, combo.uses_vip(), spec.clients.timeout),
+      system_(combo, service_, track_writes),
+      nodes_(spec.nodes, std::bind_front(&understudy_system::configure, &system_),
+             make_topology(spec.nodes)),
+      transport_(nodes_, system_, combo.uses_vip(), spec.clients.timeout),
       clients_(transport_, combo, service_, load, spec.clients, random_),
-      roles_(nodes_, transport_, *system_) {
+      roles_(nodes_, transport_, system_) {
   for (std::size_t i = 0; i < nodes_.size(); ++i) start(i);
   if (!transport_.run_until([this] { return transport_.leaders().all_reported(); }, 40s) ||
       !clients_.wait_until_serving(20s))
-    throw system_unavailable{"the nodes did not start serving requests:\n" +
+    throw std::runtime_error{"the nodes did not start serving requests:\n" +
                              nodes_.recent_output()};
   advance(1s);
 }
@@ -117,18 +106,15 @@ std::set<write_ref> real_testbed::journaled_writes() {
 }
 
 real_testbed::traffic real_testbed::read_traffic() {
-  const auto names = system_->counters();
   traffic sum;
-  if (!names.syncs.empty()) sum.syncs = 0;
   std::size_t pending = nodes_.size();
   for (std::size_t i = 0; i < nodes_.size(); ++i)
-    transport_.query_node(i, system_->counters_request(i),
-                          [&](const tcp_client::tcp_response& response) {
-                            --pending;
-                            if (!response) return;
-                            sum.bytes_sent += sum_counters(*response, names.bytes_sent);
-                            if (sum.syncs) *sum.syncs += sum_counters(*response, names.syncs);
-                          });
+    transport_.query_node(i, "/metrics", [&](const tcp_client::tcp_response& response) {
+      --pending;
+      if (!response) return;
+      sum.bytes_sent += sum_counters(*response, "understudy_link_sent_bytes_total");
+      sum.syncs += sum_counters(*response, "understudy_disk_syncs_total");
+    });
   (void)transport_.run_until([&] { return pending == 0; }, 5s);
   return sum;
 }

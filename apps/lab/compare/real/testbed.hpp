@@ -1,6 +1,6 @@
 #pragma once
-/// The environment of one run of `lab compare --real`: the node processes of a system under test,
-/// the clients, and fault injection.
+/// The environment of one run of `lab compare --real`: the node processes, the clients, and fault
+/// injection.
 
 #include "apps/lab/compare/clients/load_generator.hpp"
 #include "apps/lab/compare/real/node_processes.hpp"
@@ -8,15 +8,13 @@
 #include "apps/lab/compare/real/socket_transport.hpp"
 #include "runtime/simulation/random_stream.hpp"
 
-#include <memory>
-#include <optional>
 #include <set>
 
 namespace understudy::compare {
 
 class real_testbed {
  public:
-  /// Starts all nodes and waits until every node serves requests. Throws system_unavailable if the
+  /// Starts all nodes and waits until every node serves requests. Throws std::runtime_error if the
   /// wait times out. If `track_writes` is true, each write stores a write ID.
   real_testbed(const experiment& spec, const combination& combo, std::uint64_t seed,
                const workload& load, bool track_writes);
@@ -38,8 +36,7 @@ class real_testbed {
 
   struct traffic {
     double bytes_sent = 0;  ///< The bytes sent between nodes.
-    /// The number of disk syncs, or nullopt if the system does not count syncs.
-    std::optional<double> syncs;
+    double syncs = 0;
   };
   /// Returns the number of bytes sent between nodes and the number of disk syncs so far, summed
   /// over all nodes.
@@ -51,7 +48,7 @@ class real_testbed {
 
   understudy::service service_;
   sim::random_stream random_;
-  std::unique_ptr<system_under_test> system_;
+  understudy_system system_;
   node_processes nodes_;
   socket_transport transport_;
   compare::load_generator clients_;

@@ -68,16 +68,16 @@ std::optional<int> run_as_node(int argc, char** argv, const experiment& spec) {
   return std::nullopt;
 }
 
-void understudy_system::configure(const std::string& directory,
-                                  const std::vector<node_layout>& nodes) {
+std::vector<node_program> understudy_system::configure(const std::string& directory,
+                                                       const std::vector<node_layout>& nodes) {
   if (!run_as_node_called)
     throw std::invalid_argument{
         "a comparison with real nodes needs a program whose main() begins "
         "with understudy::compare::run_as_node()"};
   nodes_ = nodes;
   vip_ = {vip_address, nodes.front().client_address.port};
-  config_path_ = directory + "/cluster.toml";
-  std::ofstream out{config_path_};
+  const auto config_path = directory + "/cluster.toml";
+  std::ofstream out{config_path};
   out << "[cluster]\nname = \"compare\"\nprofile = \"local\"\ninsecure = true\n\n"
       << "[log]\nsegment_bytes = 262144\nsnapshot_bytes = 262144\nretain_bytes = 16777216\n\n"
       << "[service." << service_.name() << "]\nfailover = \""
@@ -92,16 +92,16 @@ void understudy_system::configure(const std::string& directory,
         each.name, to_string(each.peer_address),
         combo_.uses_vip() ? "0.0.0.0" : each.client_address.host, each.client_address.port,
         each.data_directory);
-  if (!out.flush()) throw std::runtime_error{config_path_ + " cannot be written"};
-}
-
-std::vector<system_under_test::program> understudy_system::programs(std::size_t node) const {
+  if (!out.flush()) throw std::runtime_error{config_path + " cannot be written"};
   const auto* mode = !combo_.is_stateful() ? stateless_node_arg
                      : track_writes_       ? tracked_node_arg
                                            : stateful_node_arg;
-  return {{"/proc/self/exe",
-           {"compare", mode, "run", "--config", config_path_, "--node", nodes_[node].name,
-            "--log-level", "warning"}}};
+  std::vector<node_program> programs;
+  for (const auto& each : nodes)
+    programs.push_back({"/proc/self/exe",
+                        {"compare", mode, "run", "--config", config_path, "--node", each.name,
+                         "--log-level", "warning"}});
+  return programs;
 }
 
 // -- clients
@@ -126,7 +126,7 @@ http_request understudy_system::to_http_request(const tracked_request& request) 
 tcp_request understudy_system::encode_request(std::size_t node,
                                               const tracked_request& request) const {
   const auto& address = combo_.uses_vip() ? vip_ : nodes_[node].client_address;
-  return http_over_tcp(address, to_http_request(request));
+  return {address, serialize_http(to_http_request(request), to_string(address))};
 }
 
 node_reply understudy_system::decode_reply(const tcp_client::tcp_response& raw) const {
@@ -162,8 +162,7 @@ std::optional<std::size_t> understudy_system::index_of(std::string_view name) co
 }
 
 /// With active-passive failover, the reported leader is the node that holds the virtual IP address.
-std::optional<role_report> understudy_system::decode_status(std::size_t,
-                                                            const std::string& raw) const {
+std::optional<role_report> understudy_system::decode_status(const std::string& raw) const {
   const auto response = read_response(raw);
   if (!response || response->status != 200) return std::nullopt;
   capnp::MallocMessageBuilder memory;

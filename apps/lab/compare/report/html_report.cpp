@@ -56,9 +56,9 @@ std::string json_of(const resource_usage& value) {
   const auto measured = [](const std::optional<double>& metric) {
     return metric ? fmt::format("{:.3f}", *metric) : "null";
   };
-  return fmt::format("{{nodes:{},disk:{},memory:{},sent:{:.1f},syncs:{},cpu:{}}}", value.nodes,
+  return fmt::format("{{nodes:{},disk:{},memory:{},sent:{:.1f},syncs:{:.3f},cpu:{}}}", value.nodes,
                      value.disk_bytes, value.memory_bytes, value.bytes_sent_per_write,
-                     measured(value.syncs_per_write), measured(value.cpu_us_per_write));
+                     value.syncs_per_write, measured(value.cpu_us_per_write));
 }
 
 /// The outcomes and latencies of the requests that started in one time bucket. `median` and

@@ -77,7 +77,7 @@ const gains = [
     {name: 'latency', unit: 'ms, p50', label: 'p50, ms', value: medianOf, shade: 'price'},
     {name: '', unit: 'p99', label: 'p99, ms', value: f => f.latency[0][1], shade: 'price'},
     {name: 'sent per write', unit: 'bytes', value: (f, row) => row.cost.sent, show: count, shade: 'price'},
-    {name: 'disk syncs', unit: 'per write', value: (f, row) => row.cost.syncs, shade: 'price', measured: true},
+    {name: 'disk syncs', unit: 'per write', value: (f, row) => row.cost.syncs, shade: 'price'},
     {name: 'disk', unit: 'KiB', value: (f, row) => row.cost.disk / 1024, show: count, shade: 'price'},
     {name: 'memory', unit: 'KiB', value: (f, row) => row.cost.memory / 1024, show: count, shade: 'price'},
     {name: 'CPU', unit: 'µs per write', value: (f, row) => row.cost.cpu, show: v => v.toFixed(0), shade: 'price', measured: true},

@@ -102,9 +102,9 @@ std::string usage_table(const comparison& result, std::size_t width) {
                           cpu ? " CPU us/write" : "");
   for (const auto& row : result.rows) {
     const auto& cost = row.total.usage;
-    text += fmt::format("{:{}} {:5} {:8} {:10} {:10.0f} {:>11}", row.name, width, cost.nodes,
+    text += fmt::format("{:{}} {:5} {:8} {:10} {:10.0f} {:11.2f}", row.name, width, cost.nodes,
                         cost.disk_bytes >> 10u, cost.memory_bytes >> 10u, cost.bytes_sent_per_write,
-                        format_optional(cost.syncs_per_write, 2));
+                        cost.syncs_per_write);
     text += cpu ? fmt::format(" {:>12}\n", format_optional(cost.cpu_us_per_write, 0)) : "\n";
   }
   return text;

@@ -170,9 +170,6 @@ struct comparison {
   duration latency_target{0};  ///< A copy of experiment::latency_target.
   /// One row of results for each combination of failover and replication patterns.
   std::vector<comparison_row> rows;
-  /// One line of explanation for each baseline (another product, such as etcd) that failed to start
-  /// or stopped working. These baselines have no entry in `rows`.
-  std::vector<std::string> skipped = {};
 
   /// Returns the total results of the strategy `name`.
   /// @throws std::out_of_range if no row has that name.

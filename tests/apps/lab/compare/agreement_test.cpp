@@ -58,7 +58,7 @@ TEST(Agreement, ZeroLostWritesNeverAgreesWithNonzero) {
 
 TEST(Agreement, SkipsRowsThatWereNotSimulated) {
   EXPECT_TRUE(
-      pair_results(comparison_with("quorum", 1s, 0), comparison_with("etcd", 1s, 0)).empty());
+      pair_results(comparison_with("quorum", 1s, 0), comparison_with("async", 1s, 0)).empty());
 }
 
 }  // namespace

@@ -184,7 +184,7 @@ TEST(Compare, ReportsTheCostOfMoreNodes) {
   const auto five = run(spec)[quorum].usage;
   EXPECT_EQ(five.nodes, 5u);
   EXPECT_GT(five.bytes_sent_per_write, 1.5 * three.bytes_sent_per_write);
-  EXPECT_GT(*five.syncs_per_write, 1.3 * *three.syncs_per_write);
+  EXPECT_GT(five.syncs_per_write, 1.3 * three.syncs_per_write);
   EXPECT_GT(five.memory_bytes, three.memory_bytes);
 }
 

@@ -14,31 +14,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A system under test whose only node is a shell script that runs in the node's data directory.
-class script final : public system_under_test {
- public:
-  explicit script(std::string text) : text_(std::move(text)) {}
-
-  void configure(const std::string&, const std::vector<node_layout>& nodes) override {
-    data_ = nodes.front().data_directory;
-    std::filesystem::create_directory(data_);
-  }
-  std::vector<program> programs(std::size_t) const override {
-    return {{"/bin/sh", {"sh", "-c", "cd " + data_ + "; " + text_}}};
-  }
-  tcp_request encode_request(std::size_t, const tracked_request&) const override { return {}; }
-  node_reply decode_reply(const tcp_client::tcp_response&) const override { return {}; }
-  tcp_request status_request(std::size_t) const override { return {}; }
-  std::optional<role_report> decode_status(std::size_t, const std::string&) const override {
-    return std::nullopt;
-  }
-  tcp_request counters_request(std::size_t) const override { return {}; }
-  counter_names counters() const override { return {}; }
-
- private:
-  std::string text_;
-  std::string data_;
-};
+/// Configures a single node, which is a shell script that runs in the node's data directory.
+node_processes::configure_function script(const std::string& text) {
+  return [text](const std::string&, const std::vector<node_layout>& nodes) {
+    const auto& data = nodes.front().data_directory;
+    std::filesystem::create_directory(data);
+    return std::vector<node_program>{{"/bin/sh", {"sh", "-c", "cd " + data + "; " + text}}};
+  };
+}
 
 void wait_until(const std::function<bool()>& done) {
   EXPECT_TRUE(test::eventually(done, 50s)) << "the condition did not hold within 50 s";
@@ -47,10 +30,10 @@ void wait_until(const std::function<bool()>& done) {
 // The usage is high for a script that consumes resources and low for a script that sleeps.
 TEST(Processes, ReportCpuMemoryAndDiskUsage) {
   constexpr std::uint64_t megabytes = 1'000'000;
-  script greedy{
+  const auto greedy = script(
       "head -c 3000000 /dev/zero >file; x=$(head -c 6000000 /dev/zero | tr '\\0' x); "
-      "i=0; while [ $i -lt 100000000 ]; do i=$((i+1)); done"};
-  script modest{"exec sleep 600"};
+      "i=0; while [ $i -lt 100000000 ]; do i=$((i+1)); done");
+  const auto modest = script("exec sleep 600");
   node_processes much{1, greedy, nullptr}, little{1, modest, nullptr};
   ASSERT_TRUE(much.start(0) && little.start(0));
   wait_until([&] {
@@ -64,7 +47,7 @@ TEST(Processes, ReportCpuMemoryAndDiskUsage) {
 
 // A second process could not open the same data directory.
 TEST(Processes, RestartOnlyAfterThePreviousProcessHasExited) {
-  script stubborn{"trap '' TERM; touch ready; for i in $(seq 60); do sleep 1; done"};
+  const auto stubborn = script("trap '' TERM; touch ready; for i in $(seq 60); do sleep 1; done");
   node_processes nodes{1, stubborn, nullptr};
   ASSERT_TRUE(nodes.start(0));
   wait_until([&] { return std::filesystem::exists(nodes.layout(0).data_directory + "/ready"); });

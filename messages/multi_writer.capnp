@@ -53,10 +53,8 @@ struct SyncStatus {
   # created an entry yet.
   assignmentVersion @22 :UInt64;
   # The version of the partition's assignment that the sender follows. The message counts toward a
-  # quorum only at a receiver with the same version and the same replicasHash.
-  replicasHash @17 :UInt64;
-  # Identifies the replicas of that assignment. Nodes that start from different configuration files
-  # have different assignments with the same version.
+  # quorum only at a receiver with the same version.
+  replicasHash @17 :UInt64;  # Never written. Cap'n Proto requires consecutive field numbers.
   awaitsDurability @18 :Bool;
   # True if a client of the sender is waiting for the sender's entries to become durable elsewhere.
   # The receiver should request the entries that it lacks, and report them once they are durable.

@@ -28,13 +28,6 @@ bool is_source(const assignment& nodes, node_id node) {
   return nodes.has_replica(node) || std::ranges::count(nodes.previous, node) > 0;
 }
 
-/// Node ids are hashes of the names already.
-std::uint64_t replicas_hash(const assignment& nodes) {
-  std::uint64_t sum = 0;
-  for (const auto each : nodes.replicas) sum += each.value;
-  return sum;
-}
-
 bool has_merged_with_previous(const assignment& nodes, const crdt::version_vector& durable,
                               std::span<const replica_entries> known) {
   if (mutant(bug::joining_replica_not_merged)) return true;

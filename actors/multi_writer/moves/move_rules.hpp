@@ -38,11 +38,6 @@ replica_role role_in(const assignment& nodes, node_id node);
 /// replica before the switch of the move in progress.
 bool is_source(const assignment& nodes, node_id node);
 
-/// Returns a hash of the set of replicas. Peers compare the hash as well as the version, because
-/// nodes that first started from different configuration files have different replicas under the
-/// same version.
-std::uint64_t replicas_hash(const assignment& nodes);
-
 /// Returns the number of nodes, out of `replicas`, that intersect every majority.
 constexpr std::size_t intersecting_count(std::size_t replicas) {
   return (replicas + 1) / 2;

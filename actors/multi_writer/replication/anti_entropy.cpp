@@ -168,7 +168,6 @@ void anti_entropy::send_status(channel& to) {
   const auto fill = [&](message::SyncStatus::Builder status) {
     status.setIncarnation(peers_.incarnation());
     status.setAssignmentVersion(group_.assignment.version);
-    status.setReplicasHash(replicas_hash(group_.assignment));
     status.setOrigin(store_.origin().value);
     status.setHeartbeat(history_.number());
     status.setRound(round_);

@@ -38,7 +38,6 @@ peer_table::peer_table(const node_context& node, const group& replica_group,
 void peer_table::on_assignment_changed() {
   const auto& nodes = group_.assignment;
   local_role_ = role_in(nodes, node_.id);
-  replicas_hash_ = replicas_hash(nodes);
   std::vector<peer_state> next;
   for (const auto each : nodes.involved_nodes()) {
     if (each == node_.id) continue;
@@ -70,7 +69,6 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   if (remote.incarnation != status.getIncarnation()) reset(remote, status.getIncarnation());
   if (status.getAssignmentVersion() < remote.assignment_version) return false;
   remote.assignment_version = status.getAssignmentVersion();
-  remote.replicas_hash = status.getReplicasHash();
   if (!is_reachable(remote)) remote.acked_at = now();
   remote.last_contact = now();
   // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
@@ -202,8 +200,7 @@ bool peer_table::is_in_touch(const peer_state& remote) const {
 }
 
 bool peer_table::is_current(const peer_state& remote) const {
-  return (remote.assignment_version == group_.assignment.version &&
-          remote.replicas_hash == replicas_hash_) ||
+  return remote.assignment_version == group_.assignment.version ||
          mutant(bug::other_assignment_counted);
 }
 

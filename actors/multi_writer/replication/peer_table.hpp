@@ -45,7 +45,6 @@ struct peer_state {
   time_point acked_at{};
   crdt::origin_id origin = {};           ///< The origin of the entries that the peer now creates.
   std::uint64_t assignment_version = 0;  ///< The assignment that the peer follows.
-  std::uint64_t replicas_hash = 0;
 
   std::uint64_t heartbeat = 0;        ///< The peer's newest heartbeat.
   std::uint64_t acked_heartbeat = 0;  ///< The newest local heartbeat that the peer has received.
@@ -180,7 +179,6 @@ class peer_table {
   time_point opened_at_;
   std::vector<peer_state> peers_;  ///< The replicas come first, in the order of preference.
   replica_role local_role_ = replica_role::none;
-  std::uint64_t replicas_hash_ = 0;
   bool quiescent_ = false;
   time_point quiescence_changed_at_{};
   mutable log_index majority_index_;  ///< Caches the last result of majority_index().

@@ -37,7 +37,7 @@ std::optional<raft_move_step> next_removal(const assignment& target,
   return std::nullopt;
 }
 
-/// Returns the next step for a group that was bootstrapped with other nodes than the view assigns.
+/// Returns the next step for a group that has no move, but other members than the view assigns.
 std::optional<raft_move_step> next_correction(const assignment& target,
                                               const group_configuration& latest) {
   if (target.is_moving() || target.version < latest.assignment_version()) return std::nullopt;

@@ -71,10 +71,10 @@ assignment without_removed_nodes(assignment target, const group_configuration& l
 
 /// Returns true if `target` is current and has no move, but `latest` has other voters.
 ///
-/// A group bootstraps from the nodes' files, before the first view is committed. Suppose that node
-/// a starts alone, stops at once, and starts again with b and c in its file. The first view then
-/// assigns all three nodes, but the group has only node a. The leader adds b and c as if they were
-/// joining.
+/// A disk rollback can undo a move that the view counts as finished. Suppose that d has replaced a
+/// among a, b and c, and then the disks of b and c return to their state before the move. The group
+/// again lists a, which has deleted its replica. The leader adds d as if it were joining, and
+/// removes a.
 bool differs_from_assignment(const assignment& target, const group_configuration& latest);
 
 /// Returns true if the move in `target` adds `node`.

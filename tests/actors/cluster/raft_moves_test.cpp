@@ -71,6 +71,13 @@ TEST(RaftMoveRules, RemoveAnUnassignedMemberBeforeARetiringOne) {
   EXPECT_EQ(next_step(a_to_d(), config(5, "abcde")), (raft_move_step{action::remove, id('e')}));
 }
 
+TEST(RaftMoveRules, RepeatAFinishedMoveThatADiskRollbackHasUndone) {
+  const assignment done{.version = 6, .replicas = ids("bcd")};
+  EXPECT_EQ(next_step(done, config(0, "abc")), (raft_move_step{action::add_learner, id('d')}));
+  EXPECT_EQ(next_step(done, config(6, "abcd")), (raft_move_step{action::remove, id('a')}));
+  EXPECT_EQ(next_step(done, config(6, "bcd")).what, action::none);
+}
+
 TEST(RaftMoveRules, SkipARemovedNodeUnlessItKeepsTheWitnessesFromAMajority) {
   const auto target =
       *metadata::begin_move(group_kind::raft, {.replicas = ids("abcde")}, {}, id('a'), 5);

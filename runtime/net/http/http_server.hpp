@@ -1,13 +1,13 @@
 #pragma once
-/// The HTTP/1.1 server for the admin interface, built on KJ's HTTP library. Connections stay alive
-/// between requests, and responses can stream. Slow clients do not delay other clients.
+/// The HTTP/1.1 server for the admin interface, on KJ's event loop. Connections stay alive between
+/// requests, and responses can stream. Slow clients do not delay other clients.
 ///
 /// One or more socket threads take the new connections in turn, and never block. A connection stays
 /// on its thread, so "the socket thread" of a request is the thread of the request's connection.
 /// One further thread, the worker, runs the long jobs of all connections. A request that waits for
 /// the cluster occupies no thread.
 ///
-/// Limits for all threads together, in addition to http_timeouts and to request_filter.hpp:
+/// Limits for all threads together, in addition to http_timeouts and to the parser's limits:
 /// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
 ///   Beyond that limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
@@ -23,9 +23,6 @@
 ///   until the response. The server discards a body that does not fit, and responds with status
 ///   503.
 ///
-/// A browser's EventSource never reconnects after an error status. In place of any response with
-/// status 503, a watch therefore gets status 200 and a stream that ends after one `stale` event.
-///
 /// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
 /// users, the server authenticates each request before reading the body, and responds with status
 /// 401 if the client has no rights at all. The handler authorizes the request. At the limit on
@@ -33,13 +30,9 @@
 /// the limit, and they share memory_use::http_logins. Each user has a share of the
 /// connections and of the streams (user_shares), and gets status 503 beyond that share.
 ///
-/// To block requests that another web site sends through an operator's browser, the server responds
-/// with status 403 in two cases. In the first, the Origin header differs from the Host header, and
-/// `http_origins` does not allow the request. In the second, the Host header is not one of this
-/// server's names (DNS rebinding). IP addresses and names without a dot always count as this
-/// server's names. A GET of /healthz or /readyz is served under any name, because load balancers
-/// use their own names. With TLS, the second case does not apply, because the client checks the
-/// name against the certificate.
+/// Requests that another web site sends through an operator's browser get status 403
+/// (origin_check.hpp). A probe is served under any Host, because load balancers use their own
+/// names.
 
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>

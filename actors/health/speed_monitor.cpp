@@ -22,6 +22,11 @@ std::uint32_t saturated_micros(duration time) {
   return wrapped_micros(std::min<duration>(time, 1h));
 }
 
+/// Dividing by `1.0ms` would give a long double, which fmt 9 does not round if it is small.
+double in_millis(duration time) {
+  return std::chrono::duration<double, std::milli>{time}.count();
+}
+
 /// An election needs a round trip and a sync within the election timeout.
 bool fits_round_trip(const timing& timeouts, duration round_trip) {
   return 2 * round_trip <= timeouts.election_timeout_min;
@@ -166,7 +171,7 @@ std::vector<notice> speed_monitor::notices() const {
   if (has_slower_disk(own_, majority))
     found.push_back(
         {fmt::format("the disk of {} is slow: a sync takes {} ms, and {:.1f} ms on most nodes",
-                     node_.name, own_.sync.high / 1ms, majority.sync.high / 1.0ms),
+                     node_.name, own_.sync.high / 1ms, in_millis(majority.sync.high)),
          "check or replace the disk of " + node_.name});
   std::pair<node_id, node_times> lossiest, longest;
   for (const auto& [id, other] : peers_) {
@@ -181,13 +186,13 @@ std::vector<notice> speed_monitor::notices() const {
         {fmt::format("the link from {} to {} loses or delays packets: many round trips take {} ms "
                      "instead of {:.1f} ms",
                      node_.name, node_.name_of(id), (link.round_trip.high + link.jitter.high) / 1ms,
-                     link.round_trip.high / 1.0ms),
+                     in_millis(link.round_trip.high)),
          "check the network between " + node_.name + " and " + node_.name_of(id)});
   if (has_longer_links(own_, majority))
     found.push_back(
         {fmt::format("the links of {} are slow: a round trip to a majority takes {} ms, and {:.1f} "
                      "ms from most nodes",
-                     node_.name, own_.round_trip.high / 1ms, majority.round_trip.high / 1.0ms),
+                     node_.name, own_.round_trip.high / 1ms, in_millis(majority.round_trip.high)),
          "check the network, unless " + node_.name + " is in a distant region",
          /*is_warning=*/true});
   if (!fits_round_trip(node_.timing, longest.second.round_trip.low))

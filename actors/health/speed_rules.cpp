@@ -136,7 +136,10 @@ void link_meter::add_sample(time_range sample) {
   if (samples_.size() < block_samples) return;
   node_times block;
   std::ranges::sort(samples_, {}, &time_range::high);
-  const auto fastest = block.round_trip.high = samples_.front().high;
+  const bool is_steady =
+      samples_[block_samples - 2].high - samples_.front().high < tcp_retransmission_min;
+  distance_ = is_steady ? samples_.front().high : std::min(distance_, samples_.front().high);
+  const auto fastest = block.round_trip.high = distance_;
   // The two ends use different percentiles, so that equally lossy links rarely differ by chance.
   block.jitter.high = std::max(samples_[block_samples - 2].high - fastest, measured_time_min);
   std::ranges::sort(samples_, {}, &time_range::low);

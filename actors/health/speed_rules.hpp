@@ -45,6 +45,10 @@ node_times times_achieved_by(std::size_t count, const std::vector<node_times>& a
 
 /// Summarizes the round trips of one link in blocks. A low end must occur in two consecutive
 /// blocks, so that neither a short outage nor a change of the distance counts as jitter.
+///
+/// On a link that loses many packets, TCP backs off, and every heartbeat of a block may wait for
+/// seconds. That is no distance, and a longer timeout would not help. The distance is therefore the
+/// fastest round trip since the last block without a retransmission (LEDBAT's base delay).
 class link_meter {
  public:
   static constexpr std::size_t block_samples = 32;
@@ -62,6 +66,7 @@ class link_meter {
 
   std::vector<time_range> samples_;
   std::array<node_times, 2> blocks_;
+  duration distance_ = duration::max();
   std::deque<duration> recent_;
   duration rise_{};  ///< The last round trip that was much slower than the blocks.
   std::size_t rise_samples_left_ = 0;

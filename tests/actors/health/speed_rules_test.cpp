@@ -131,6 +131,23 @@ TEST(SpeedRules, ABusyEventLoopExplainsTheHeartbeatsThatItSkips) {
   }
 }
 
+TEST(SpeedRules, RetransmissionsAreJitterEvenIfTheyDelayEveryHeartbeat) {
+  link_meter link;
+  const auto add_blocks = [&link](duration fastest, duration spread) {
+    for (int i = 0; i < 3 * int{link_meter::block_samples}; ++i)
+      link.add(fastest + i % 8 * spread / 8, 0s, 0);
+    return link.times();
+  };
+  const auto healthy = add_blocks(1ms, 1ms);
+  const auto lossy = add_blocks(2500ms, 800ms);
+  EXPECT_EQ(lossy.round_trip.high, 1ms);
+  EXPECT_TRUE(has_lossier_links(lossy, healthy));
+  EXPECT_FALSE(has_longer_links(lossy, healthy));
+  const auto rerouted = add_blocks(500ms, 50ms);
+  EXPECT_EQ(rerouted.round_trip.low, 500ms);
+  EXPECT_FALSE(has_lossier_links(rerouted, healthy));
+}
+
 /// Returns the times of a disk that first syncs single pages in `usual`, and then `bytes` in
 /// `busy`.
 time_range sync_time_of(duration usual, std::uint64_t bytes, duration busy) {

@@ -220,6 +220,13 @@ struct ClusterCommandReply {
   reports @3 :List(MoveReport);  # For `describe`: the newest reports about the moves in progress.
   unreachable @4 :List(Absence);  # For `describe`: the nodes that the controller does not hear.
   pauseReason @5 :Text;      # For `describe`: why the controller starts no moves, or empty.
+  rejectionCode @6 :RejectionCode;
+
+  enum RejectionCode {
+    refused @0;              # The cluster's rules forbid the command.
+    unknownNode @1;          # The command names no present or former node.
+    concurrentChange @2;     # The command is based on older settings or users.
+  }
 
   struct Absence {
     node @0 :UInt64;

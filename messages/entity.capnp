@@ -64,6 +64,7 @@ struct StoredMessage {
   errorCode @35 :Text;       # For answer.rejection: see rejected::code().
   trace @36 :Data;           # The trace_context of the span that has sent this work, if it is sampled.
   process @37 :UInt32;       # Identifies the process that has put the message into its channel, or is 0. See inbox.hpp.
+  hasCrashed @38 :Bool;      # For a dead letter: true if the work has crashed two nodes.
 
   enum Purpose {
     work @0;                 # For a handler of the program.

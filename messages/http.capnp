@@ -21,7 +21,7 @@ struct HttpOutcome {         # The outcome of an operator's request, or of a req
   outcome @0 :Text;          # done | rejected | unknown | cancelled
   reason @1 :Text;           # A word for programs, such as "overloaded". Absent if done.
   text @2 :Text;             # A sentence for people.
-  code @3 :Text;             # The application's own word for programs. See rejected::code().
+  code @3 :Text;             # A more exact word for programs: rejected::code(), or the node's own.
 }
 
 struct HttpStatus {          # The response of a probe, or to a request that the node has only accepted.

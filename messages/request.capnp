@@ -149,6 +149,9 @@ enum Reason {
   unknownField @14;          # The request sets a field that the executing node's schema lacks.
   internalError @15;         # The handler has a bug: it threw an exception other than `rejected`.
   forbidden @16;             # Like `failed`, but the handler has thrown `forbidden`.
+  frozen @17;                # `backup --freeze` has frozen the partition, until an operator unfreezes it.
+  restoring @18;             # A restore into the partition has not finished.
+  rightsWithdrawn @19;       # Rights have changed while the request waited. It needs a new check.
 }
 
 struct ReplyBatch {

@@ -16,6 +16,9 @@ std::string to_string(errc code) {
     case errc::invalid_config: return "invalid_config";
     case errc::invalid_input: return "invalid_input";
     case errc::timed_out: return "timed_out";
+    case errc::conflict: return "conflict";
+    case errc::not_permitted: return "not_permitted";
+    case errc::frozen: return "frozen";
   }
   return "unknown";
 }

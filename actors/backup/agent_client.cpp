@@ -42,7 +42,9 @@ result<std::string> result_of(const result<std::string>& reply, unsigned positio
     return failure{errc::invalid_input, subject + "the reply is incomplete"};
   const auto outcome = parsed->getResults()[position];
   if (!outcome.hasError()) return std::string{text_of(outcome.getValue())};
-  return failure{outcome.getIsTemporary() ? errc::unreachable : errc::invalid_input,
+  return failure{outcome.getIsFrozen()      ? errc::frozen
+                 : outcome.getIsTemporary() ? errc::unreachable
+                                            : errc::invalid_input,
                  subject + outcome.getError().cStr()};
 }
 
@@ -196,7 +198,9 @@ step_results agent_client::run_anywhere(step action, const partition_set& target
   auto remaining = targets;
   for (const auto& node : nodes())
     for (auto& [partition, outcome] : run(node, action, remaining, {}, backup_id)) {
-      if (outcome || outcome.error().code != errc::unreachable) remaining.erase(partition);
+      // With several writers, a replica may still have a freeze that the others have erased.
+      const auto code = outcome ? errc::none : outcome.error().code;
+      if (code != errc::unreachable && code != errc::frozen) remaining.erase(partition);
       results.insert_or_assign(partition, std::move(outcome));
     }
   return results;

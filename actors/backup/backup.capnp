@@ -78,6 +78,7 @@ struct BackupReply {
     error @0 :Text;          # Set if the step has failed in this partition.
     isTemporary @1 :Bool;    # True if the step may succeed when it is repeated.
     value @2 :Data;          # locate: a position. inspect: a serialized ImportRecords.Reply.
+    isFrozen @3 :Bool;       # True if the step has failed because the partition is frozen.
   }
 }
 

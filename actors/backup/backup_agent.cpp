@@ -70,6 +70,7 @@ class result_collector {
     if (outcome) return out.setValue(data_of(*outcome));
     out.setError(outcome.error().text);
     out.setIsTemporary(outcome.error().code == errc::unreachable);
+    out.setIsFrozen(outcome.error().code == errc::frozen);
   }
 
   std::vector<std::optional<result<std::string>>> results_;
@@ -107,6 +108,7 @@ std::string error_reply(const std::string& text) {
 
 failure failure_of(const call_outcome& outcome) {
   using message::Reason;
+  if (outcome.reason == Reason::FROZEN) return {errc::frozen, outcome.text};
   // Temporary, because a node frees the buffers of the previous writes after a moment.
   if (outcome.reason == Reason::OUT_OF_MEMORY)
     return {errc::unreachable,

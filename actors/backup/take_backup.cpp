@@ -66,8 +66,7 @@ class backup_run {
     for (int attempt = 0; attempt < cut_attempts_max; ++attempt) {
       if ((cut = pin_consistent_cut(with_entities))) return cut;
       // A cluster that is already frozen rejects the pause, and needs none.
-      relies_on_freeze_ =
-          !options_.best_effort && cut.error().text.ends_with(frozen_cluster_reason);
+      relies_on_freeze_ = !options_.best_effort && cut.error().code == errc::frozen;
       if (relies_on_freeze_) return select_sources(with_entities);
       if (auto refreshed = agents_.refresh_placement(); !refreshed) return refreshed;
     }

@@ -94,8 +94,10 @@ class gateway final : public node_actor {
   }
 
   void execute(const execute_batch& batch) {
-    if (is_stopping()) return refuse_batch(node(), batch, "the node is shutting down");
-    if (has_lost_rights(node(), batch)) return refuse_batch(node(), batch, rights_withdrawn_text);
+    if (is_stopping())
+      return refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
+    if (has_lost_rights(node(), batch))
+      return refuse_batch(node(), batch, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
     std::vector<const execute_request*> group;
     for (const auto& request : batch.requests) {
       if (start_pagination(request)) continue;
@@ -230,10 +232,11 @@ bool has_lost_rights(const node_context& node, const execute_batch& batch) {
   return users && users->is_pending() && users->find({})->role == user_role::none;
 }
 
-void refuse_batch(const node_context& node, const execute_batch& batch, const char* text) {
+void refuse_batch(const node_context& node, const execute_batch& batch, message::Reason reason,
+                  const char* text) {
   for (const auto& request : batch.requests) {
     count_request(node, batch.service, request.counted_as, request_result::unavailable);
-    request.callback({outcome_kind::rejected, message::Reason::STOPPING, text});
+    request.callback({outcome_kind::rejected, reason, text});
   }
 }
 

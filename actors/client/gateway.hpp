@@ -72,7 +72,8 @@ inline constexpr duration gateway_drain_timeout = std::chrono::seconds{1};
 /// `batch` a moment ago. The service client notices only the withdrawals after a submission.
 bool has_lost_rights(const node_context& node, const execute_batch& batch);
 /// Rejects and counts all requests of `batch`, with the explanation `text`.
-void refuse_batch(const node_context& node, const execute_batch& batch, const char* text);
+void refuse_batch(const node_context& node, const execute_batch& batch, message::Reason reason,
+                  const char* text);
 
 actor_key gateway_key(const std::string& service);
 

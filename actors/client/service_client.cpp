@@ -7,7 +7,6 @@
 #include "runtime/cluster/user_directory.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -54,11 +53,10 @@ void report_outcome(const node_context& node, const std::string& group, const pe
                           reason == Reason::OVERLOADED;
   const bool is_silent =
       reason == Reason::TIMED_OUT || reason == Reason::NO_LEADER || reason == Reason::UNREACHABLE;
+  if (reason == Reason::RIGHTS_WITHDRAWN) return;  // This client has ended the request itself.
   if (!is_silent && !batch.read_only) node.failures->record_response(group);
   // The metadata group, a restore and a freeze have findings of their own.
-  if (!(is_silent || lacks_room) || group == metadata_group_name || is_marker_reason(result.text) ||
-      result.text == rights_withdrawn_text)
-    return;
+  if (!(is_silent || lacks_room) || group == metadata_group_name) return;
   const auto now = node.ports.clock->now();
   node.failures->record_failure(group, result.text, lacks_room, now);
   if (is_silent && !batch.read_only && !has_own_demands(batch, reason))
@@ -331,9 +329,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   pending_batch* expired = nullptr;
   std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
-    // A refusal shows overload even if it is late, is inconclusive, or concerns a read.
-    if (reply.getReason() == message::Reason::OVERLOADED)
-      channel_.node().failures->record_response(group_);
+    // A refusal is a response even if it is late, is inconclusive, or concerns a read.
+    if (is_admission_refusal(reply.getReason())) channel_.node().failures->record_response(group_);
     const request_sequence request{reply.getSequence()};
     auto* batch = batches_.find_pending(request);
     if (batch == nullptr || batch->session.value != replies.getSession()) continue;
@@ -437,8 +434,9 @@ void service_client::tick() {
     else if (now < batch.attempts.retry_at(retry_interval) + transfer_time(batch.encoded.size()))
       continue;
     else if (needs_new_authorization(channel_.node(), batch))
-      complete_remaining(batch, failure_outcome(outcome_kind::rejected, message::Reason::NO_LEADER,
-                                                rights_withdrawn_text));
+      complete_remaining(batch,
+                         failure_outcome(outcome_kind::rejected, message::Reason::RIGHTS_WITHDRAWN,
+                                         rights_withdrawn_text));
     else
       send(batch);
   }

@@ -65,10 +65,9 @@ void add_blocked_departure(const cluster_view& view, std::vector<notice>& notice
   const auto node = std::ranges::find_if(
       view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
   if (node == view.nodes.end()) return;
-  const auto problem = successor_problem(view);
-  if (const auto cause_end = problem.rfind("; "); cause_end != problem.npos)
-    notices.push_back({node->name + " cannot leave: " + problem.substr(0, cause_end),
-                       problem.substr(cause_end + 2) + ", or run nodes undrain " + node->name});
+  if (const auto problem = successor_problem(view))
+    notices.push_back({node->name + " cannot leave: " + problem->cause,
+                       problem->next_step + ", or run nodes undrain " + node->name});
 }
 
 /// Warns of a service that would lose its majority with one of the cluster's zones.
@@ -399,7 +398,7 @@ class controller final : public node_actor {
   void reply(const command& finished) {
     if (!state_) return;
     (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
-      if (!finished.outcome) return out.setRejection(finished.outcome.error().text);
+      if (!finished.outcome) return write_rejection(finished.outcome.error(), out);
       out.setText(*finished.outcome);
       describe(out);
     });

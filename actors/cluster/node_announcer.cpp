@@ -76,7 +76,7 @@ class node_announcer final : public node_actor {
                                reply ? result<std::string>{reply->getText()} : reply.error();
                            post(self, task{[this, topic, on_reply, text] {
                                   is_sending_ = false;
-                                  if (!text && text.error().code != errc::invalid_config) return;
+                                  if (!text && !is_command_rejection(text.error())) return;
                                   answered_[topic] = now() + announcement_pause;
                                   on_reply(text);
                                 }});
@@ -149,7 +149,7 @@ class node_announcer final : public node_actor {
         },
         [this](const result<std::string>& reply) {
           // After a concurrent change, the next view ends the repair.
-          if (!reply && reply.error().text != concurrent_change_text)
+          if (!reply && reply.error().code != errc::conflict)
             drop_refused_repair(reply.error().text);
         });
   }
@@ -227,7 +227,7 @@ class node_announcer final : public node_actor {
         write_placement(groups[i], wanted_.placements.at(groups[i]), placements[i]);
     };
     send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
-      if (reply || reply.error().text == concurrent_change_text) return;
+      if (reply || reply.error().code == errc::conflict) return;
       const auto problem = "cannot add its new services to the cluster: " + reply.error().text;
       report(problem);
       node().notices->replace(

@@ -17,8 +17,8 @@ namespace {
 constexpr std::size_t revoked_keys_max = 1024;  ///< Also bounds the revoked names.
 
 failure unknown_node(const std::string& name) {
-  return {errc::invalid_config,
-          std::string{unknown_node_text} + " \"" + name + "\"; `nodes list` shows the names"};
+  return {errc::not_found,
+          "the cluster has no node \"" + name + "\"; `nodes list` shows the names"};
 }
 
 void revoke_name(cluster_view& view, const std::string& name, std::int64_t time_ms) {
@@ -49,22 +49,27 @@ std::string describe_hosts(const failure_domains& count) {
          (count.hosts == 1 ? "" : "s");
 }
 
-/// Returns why the active nodes `remaining` could not run every group, or an empty string.
-std::string successor_problem(const cluster_view& view, const std::vector<peer>& remaining) {
-  if (remaining.empty()) return "it is the last active node; join another node first";
+/// Returns why the active nodes `remaining` could not run every group, or nullopt.
+std::optional<missing_successor> successor_problem(const cluster_view& view,
+                                                   const std::vector<peer>& remaining) {
+  if (remaining.empty())
+    return missing_successor{"it is the last active node", "join another node first"};
   const auto count = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
     if (view.is_dropped(name)) continue;
     if (count.hosts < group.replication_factor)
-      return describe_factor(name, group.replication_factor) + ", but only " +
-             describe_hosts(count) + " would remain; join another node first";
+      return missing_successor{describe_factor(name, group.replication_factor) + ", but only " +
+                                   describe_hosts(count) + " would remain",
+                               "join another node first"};
     if (!group.follows.empty() && std::ranges::none_of(remaining, &peer::can_hold_addresses))
-      return "no other node can hold the virtual addresses of \"" + group.follows +
-             "\"; join a node with an `interface` first";
+      return missing_successor{
+          "no other node can hold the virtual addresses of \"" + group.follows + "\"",
+          "join a node with an `interface` first"};
     if (group.kind != group_kind::raft || name == metadata_group_name) continue;
     if (2 * std::ranges::count_if(remaining, &peer::is_witness) >= std::ptrdiff_t(count.hosts))
-      return "half of the remaining replicas of \"" + name +
-             "\" would be witnesses; join another node or remove a witness first";
+      return missing_successor{
+          "half of the remaining replicas of \"" + name + "\" would be witnesses",
+          "join another node or remove a witness first"};
   }
   return {};
 }
@@ -73,7 +78,8 @@ std::string successor_problem(const cluster_view& view, const std::vector<peer>&
 std::string departure_problem(const cluster_view& view, const peer& node,
                               const command_context& context) {
   const auto remaining = active_nodes_without(view, node.id);
-  if (auto problem = successor_problem(view, remaining); !problem.empty()) return problem;
+  if (const auto problem = successor_problem(view, remaining))
+    return problem->cause + "; " + problem->next_step;
   const auto before = count_failure_domains(active_nodes_without(view, {}));
   const auto after = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
@@ -109,7 +115,7 @@ void abandon_hand_overs(cluster_view& view, const std::function<bool(node_id)>& 
 
 }  // namespace
 
-std::string successor_problem(const cluster_view& view) {
+std::optional<missing_successor> successor_problem(const cluster_view& view) {
   return successor_problem(view, active_nodes_without(view, {}));
 }
 

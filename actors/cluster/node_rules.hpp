@@ -7,17 +7,20 @@
 
 namespace understudy::metadata {
 
-/// The start of the rejection of a command that names no present or former node.
-inline constexpr std::string_view unknown_node_text = "the cluster has no node";
+/// Why the other nodes cannot take over from a node, and what the operator can do about it.
+struct missing_successor {
+  std::string cause;
+  std::string next_step;
+};
 
 /// Gives the node `name` the membership `next`. Rejects a drain or removal after which the
 /// remaining nodes could not store or lead every service.
 result<std::string> set_membership(cluster_view& view, const std::string& name,
                                    node_membership next, const command_context& context);
 
-/// Returns why the active nodes could not take over from a node that is drained or removed, as
-/// "CAUSE; NEXT STEP", or an empty string.
-std::string successor_problem(const cluster_view& view);
+/// Returns why the active nodes could not take over from a node that is drained or removed, or
+/// nullopt if they can.
+std::optional<missing_successor> successor_problem(const cluster_view& view);
 
 /// Gives `group`, which is called `name`, the replication factor `replicas`. Rejects a factor that
 /// the nodes of `view` cannot provide, or that could lose writes.

@@ -22,7 +22,7 @@ result<bool> compare_and_set(versioned_text& current, const versioned_text& next
   if (next.text.size() > shared_text_bytes_max)
     return failure{errc::invalid_config, "the settings and the users may have at most 1 MiB each"};
   if (next.version != current.version && !mutant(bug::shared_text_written_without_compare))
-    return failure{errc::invalid_config, std::string{concurrent_change_text}};
+    return failure{errc::conflict, std::string{concurrent_change_text}};
   current = {next.text, view_version};
   return true;
 }

@@ -371,8 +371,8 @@ class view_agent final : public node_actor {
                                             "the cluster command has timed out", false, now());
             return command->finish(failure{errc::unreachable, describe_missing_controller()});
           }
-          if (const auto rejection = (*reply).body.getRejection(); rejection.size() > 0)
-            return command->finish(failure{errc::invalid_config, rejection.cStr()});
+          if ((*reply).body.getRejection().size() > 0)
+            return command->finish(read_rejection((*reply).body));
           command->finish((*reply).body);
         });
     const auto order = body.isRecover() ? read_order(body.getRecover()) : recovery_order{};

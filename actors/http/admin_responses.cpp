@@ -36,6 +36,10 @@ http_response conflict_response(std::string_view text) {
   return http_failure(409, "rejected", "rejected", text);
 }
 
+http_response conflict_response(const failure& error) {
+  return http_failure(409, "rejected", "rejected", error.text, to_string(error.code));
+}
+
 http_response rejected_response(message::Reason reason, std::string_view text,
                                 const std::string& code) {
   return http_failure(http_status_of(outcome_kind::rejected, reason), "rejected", name_of(reason),

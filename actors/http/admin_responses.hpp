@@ -38,6 +38,8 @@ inline constexpr int http_misdirected_request = 421;
 
 /// Builds the response with status 409 to an operator's request that the cluster's rules refuse.
 http_response conflict_response(std::string_view text);
+/// Like the above, and passes the name of the error's code in the member `code`.
+http_response conflict_response(const failure& error);
 /// Builds the response to a rejected request. See http_status_of() and rejected::code().
 http_response rejected_response(message::Reason reason, std::string_view text,
                                 const std::string& code = {});

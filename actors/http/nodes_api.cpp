@@ -93,8 +93,8 @@ void respond_with_command(const routed_request& call,
   send_cluster_command(
       node, fill,
       [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
-        if (!answer && answer.error().code == errc::invalid_config)
-          return reply.send(conflict_response(answer.error().text));
+        if (!answer && is_command_rejection(answer.error()))
+          return reply.send(conflict_response(answer.error()));
         if (!answer) return reply.send(unknown_response(answer.error().text));
         reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {
           on_committed(view);

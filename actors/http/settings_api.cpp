@@ -43,7 +43,8 @@ std::optional<versioned_text> replaced_text(const routed_request& call,
   else if (!parsed)
     call.reply.send(http_error(400, parsed.error().text));
   else if (body.getVersion() != current->version)
-    call.reply.send(conflict_response(concurrent_change_text));
+    call.reply.send(
+        conflict_response(failure{errc::conflict, std::string{concurrent_change_text}}));
   else
     return current;
   return std::nullopt;
@@ -71,7 +72,7 @@ void replace_users(const routed_request& call) {
   call.access.audit("POST " + encode_target(call.request) + " " +
                         describe_users_change(current->text, text ? *text : wanted),
                     call.reply);
-  if (!text) return call.reply.send(conflict_response(text.error().text));
+  if (!text) return call.reply.send(conflict_response(text.error()));
   respond_with_command(
       call,
       [&](auto command) {
@@ -91,7 +92,7 @@ void replace_settings(const routed_request& call, const settings_check& check, b
   const auto view = call.node->view();
   auto valid = metadata::check_shared(*view, next, {});
   if (valid && check) valid = check(*view, next.text, call.is_true("new_tables"));
-  if (!valid) return call.reply.send(conflict_response(valid.error().text));
+  if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
   respond_with_command(
       call, [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); },

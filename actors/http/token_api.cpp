@@ -131,8 +131,8 @@ void create_join_token(const routed_request& call) {
       node, fill,
       [reply, secret, cluster = node.cluster](result<message::ClusterCommandReply::Reader> added) {
         if (!added)
-          return reply.send(http_error(added.error().code == errc::invalid_config ? 409 : 504,
-                                       added.error().text));
+          return reply.send(
+              http_error(is_command_rejection(added.error()) ? 409 : 504, added.error().text));
         const auto view = decode_view(text_of(added->getView()));
         if (!view) return reply.send(http_error(500, view.error().text));
         const auto text =

@@ -61,6 +61,8 @@ struct ClusterStatus {       # The response to GET /api/v1/cluster, and the outp
     clockOffsetMillis @19 :Float64 = nan $Json.name("clock_offset_ms");
     actors @20 :List(Actor);   # The supervision tree in preorder.
     times @21 :NodeStatus.Times;
+
+    accessDenied @22 :Bool $Json.name("access_denied");  # True if `error` is a refused login or right.
   }
 
   struct Actor {

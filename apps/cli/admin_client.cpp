@@ -21,16 +21,17 @@ namespace understudy {
 
 namespace {
 
-/// Returns true if the node is starting or stopping and therefore did not execute the request.
+/// Returns true if the node did not execute the request for a reason of its own: it is starting or
+/// stopping, or it has checked the rights against users that have changed since.
 bool is_not_serving(const http_response& response) {
-  return response.status == 503 &&
-         response.body.find("\"reason\":\"stopping\"") != std::string::npos;
+  if (response.status != 503) return false;
+  const auto reason = codes_in(response).reason;
+  return reason == "stopping" || reason == "rightsWithdrawn";
 }
 
 /// Returns true if the node did not execute the request, because it has too much work now.
 bool is_overloaded(const http_response& response) {
-  return response.status == 503 &&
-         response.body.find("\"reason\":\"overloaded\"") != std::string::npos;
+  return response.status == 503 && codes_in(response).reason == "overloaded";
 }
 
 /// Repeats `call` with exponential backoff while the node is overloaded, for at most `limit`.
@@ -71,8 +72,7 @@ result<http_response> call_node(const cluster_config& config, const node_config&
   auto response = call_until_admitted(call, std::min(timeout, config.timing.request_timeout));
   // A new cluster needs a moment after its start to commit its users.
   static const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{4};
-  while (response && response->status == 503 &&
-         response->body.find(users_pending_text) != std::string::npos &&
+  while (response && response->status == 503 && codes_in(*response).code == users_pending_code &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
     response = call();
@@ -98,6 +98,13 @@ result<http_response> call_first_reachable(const cluster_config& config,
     if (reached && !(response && is_not_serving(*response))) return response;
   }
   return response;
+}
+
+response_codes codes_in(const http_response& response) {
+  capnp::MallocMessageBuilder arena;
+  auto outcome = arena.initRoot<message::HttpOutcome>();
+  if (!from_json(response.body, outcome, unknown_fields::skip)) return {};
+  return {outcome.asReader().getReason(), outcome.asReader().getCode()};
 }
 
 std::string explanation_in(const http_response& response) {

@@ -34,6 +34,14 @@ result<http_response> call_first_reachable(const cluster_config& config,
                                            const http_request& request,
                                            std::chrono::milliseconds timeout);
 
+/// The words for programs in a message::HttpOutcome.
+struct response_codes {
+  std::string reason;
+  std::string code;
+};
+/// Returns empty words if `response` has another body.
+response_codes codes_in(const http_response& response);
+
 /// Returns the sentence for the operator in a response that is an error or a message::HttpOutcome.
 std::string explanation_in(const http_response& response);
 

@@ -64,14 +64,11 @@ status query_node_status(const cluster_config& config, const node_config& node,
                             node_query_timeout);
   if (!response) return response.error();
   if (response->status == 401)
-    return failure{errc::unreachable,
-                   std::string{access_denied_prefix} +
-                       "the login is missing or wrong; set UNDERSTUDY_SECRET_FILE to a file with a "
-                       "user's secret"};
-  if (response->status == 403 && response->body.find("\"notPermitted\"") != std::string::npos)
-    return failure{errc::unreachable, std::string{access_denied_prefix} +
-                                          "the status needs the role read for all keys; check the "
-                                          "user's rights with `users list`"};
+    return failure{errc::not_permitted, "access denied: " + explanation_in(*response)};
+  if (response->status == 403 && codes_in(*response).reason == "notPermitted")
+    return failure{errc::not_permitted,
+                   "access denied: the status needs the role read for all keys; check the "
+                   "user's rights with `users list`"};
   if (response->status != 200)
     return failure{errc::unreachable, "the node responded with " + response->body};
   return from_json(response->body, out.initStatus(), unknown_fields::skip);
@@ -104,6 +101,7 @@ void collect_cluster_status(const discovered_cluster& cluster, cluster_status::B
     if (queried) continue;
     node.disownStatus();
     node.setError(queried.error().text);
+    node.setAccessDenied(queried.error().code == errc::not_permitted);
   }
   exclude_foreign_nodes(out);
   if (!is_assessed) reassess(cluster, out);

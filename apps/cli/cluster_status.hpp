@@ -15,11 +15,9 @@
 
 namespace understudy {
 
-/// Starts the error of a node that runs, but has refused the client's credentials.
-inline constexpr const char* access_denied_prefix = "access denied: ";
-
 /// Queries one node and stores the node's status in `out`. Returns an error if the node has no
-/// admin address or does not respond within 2.5 s, or if another node responds.
+/// admin address or does not respond within 2.5 s, or if another node responds. The error is
+/// `not_permitted` if the node runs, but has refused the client's credentials.
 status query_node_status(const cluster_config& config, const node_config& node,
                          message::ClusterStatus::Node::Builder out);
 

@@ -107,7 +107,7 @@ class guard_node final : public understudy::node_assembly {
     });
     if (keys_)
       keys_->start(node, settings_.timing.heartbeat_timeout(),
-                   [this, node](const std::string& reason) { on_startup_changed(*node, reason); });
+                   [this, node](const auto& state) { on_startup_changed(*node, state); });
     return understudy::spawn_supervisor(system, node, root_spec(node), root_children_).root;
   }
 
@@ -142,12 +142,14 @@ class guard_node final : public understudy::node_assembly {
   }
 
   /// Keeps the node from taking the addresses until the node can verify every running peer.
-  void on_startup_changed(const understudy::node_context& node, const std::string& reason) {
-    if (!reason.empty() && reason != understudy::key_exchange::waiting_for_keys)
+  void on_startup_changed(const understudy::node_context& node,
+                          const understudy::key_exchange::startup_state& state) {
+    using phase = understudy::key_exchange::startup_phase;
+    if (state.phase == phase::failing)
       node.ports.log->write(understudy::severity::event, std::string{group_name} + ": " + name_ +
-                                                             " takes no address: " + reason);
+                                                             " takes no address: " + state.reason);
     std::lock_guard lock{selection_mutex_};
-    selection_ = {reason.empty(), reason};
+    selection_ = {state.phase == phase::complete, state.reason};
     understudy::post(role_supervisor_, ap::selection_changed{selection_});
   }
 

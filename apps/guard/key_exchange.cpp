@@ -213,31 +213,33 @@ void key_exchange::finish(int descriptor, const std::string& error) {
                             {{"peer", remote}, {"reason", error}});
 }
 
-/// Returns why `other` delays the startup, or an empty string if the peer has keys or is absent.
-std::string key_exchange::startup_obstacle(const peer_state& other, time_point now) const {
+/// Returns why `other` delays the startup, unless the peer has keys or is absent.
+key_exchange::startup_state key_exchange::startup_obstacle(const peer_state& other,
+                                                           time_point now) const {
   const auto& name = other.settings.name;
   if (keyring_.has_session(node_id_of(name))) return {};
-  if (!other.tls_error.empty()) return "cannot authenticate " + name + ": " + other.tls_error;
+  if (!other.tls_error.empty())
+    return {startup_phase::failing, "cannot authenticate " + name + ": " + other.tls_error};
   const auto rounds = other.unanswered / other.settings.addresses.size();
   std::lock_guard lock{mutex_};
   const bool is_quiet = now - std::max(started_at_, other.unauthenticated_at) >= quiet_period_;
   if (rounds >= 1 && is_quiet) return {};
   // The first dial may have come just before the peer started to listen.
-  if (rounds < 2 || is_quiet) return std::string{waiting_for_keys};
-  return "cannot authenticate " + name + ": the peer sends datagrams, but accepts no TLS on " +
-         to_string(other.settings.addresses.front()) +
-         "; set tls on the peer, and open the port for TCP";
+  if (rounds < 2 || is_quiet) return {startup_phase::waiting, std::string{waiting_for_keys}};
+  return {startup_phase::failing, "cannot authenticate " + name +
+                                      ": the peer sends datagrams, but accepts no TLS on " +
+                                      to_string(other.settings.addresses.front()) +
+                                      "; set tls on the peer, and open the port for TCP"};
 }
 
 void key_exchange::check_startup(time_point now) {
-  std::string reason;
+  startup_state worst;
   for (const auto& [id, other] : peers_)
-    if (auto obstacle = startup_obstacle(other, now);
-        !obstacle.empty() && (reason.empty() || reason == waiting_for_keys))
-      reason = std::move(obstacle);
-  if (reason.empty()) return std::exchange(on_startup_, nullptr)(reason);
-  const auto kind = log_limiter::without_digits(reason);
-  if (std::exchange(startup_reason_, kind) != kind) on_startup_(reason);
+    if (auto obstacle = startup_obstacle(other, now); obstacle.phase > worst.phase)
+      worst = std::move(obstacle);
+  if (worst.phase == startup_phase::complete) return std::exchange(on_startup_, nullptr)(worst);
+  const auto kind = log_limiter::without_digits(worst.reason);
+  if (std::exchange(startup_reason_, kind) != kind) on_startup_(worst);
 }
 
 }  // namespace understudy

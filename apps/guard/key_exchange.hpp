@@ -38,9 +38,15 @@ class key_exchange {
  public:
   /// The reason for an incomplete startup while nothing has failed.
   static constexpr std::string_view waiting_for_keys = "the node exchanges keys with its peers";
-  /// Receives the reason why the startup is not complete whenever the reason changes, and finally
-  /// an empty string. Runs on the exchange's thread.
-  using startup_callback = std::function<void(const std::string& reason)>;
+  /// The states of the startup, from the best to the worst.
+  enum class startup_phase { complete, waiting, failing };
+  struct startup_state {
+    startup_phase phase = startup_phase::complete;
+    std::string reason = {};  ///< Why the startup is not complete.
+  };
+  /// Receives each change of the state, until the startup is complete. Runs on the exchange's
+  /// thread.
+  using startup_callback = std::function<void(const startup_state&)>;
 
   /// Listens on the addresses `local` of the node `self`. The error names the unusable address.
   static result<std::shared_ptr<key_exchange>> open(node_id self,
@@ -88,7 +94,7 @@ class key_exchange {
   void on_name_received(connection& served);
   void add_session(const connection& with, peer_state& other);
   void finish(int descriptor, const std::string& error = {});
-  std::string startup_obstacle(const peer_state& other, time_point now) const;
+  startup_state startup_obstacle(const peer_state& other, time_point now) const;
   void check_startup(time_point now);
 
   datagram_keyring keyring_;

@@ -285,11 +285,12 @@ void handler_runner::abandon_children(const entity_run& entity, std::string_view
 // -- Dead letters
 
 void handler_runner::add_dead_letter(work_id work, message::StoredMessage::Reader pending,
-                                     std::string_view reason) {
+                                     std::string_view reason, bool has_crashed) {
   const auto text = shortened(reason);
   // A replayed effect that fails again gets the same dead letter id.
-  const auto id = records_.add_dead_letter(
-      is_effect(pending) ? key_hash(pending.getEffectId().cStr()) : work, pending, text);
+  const auto id =
+      records_.add_dead_letter(is_effect(pending) ? key_hash(pending.getEffectId().cStr()) : work,
+                               pending, text, has_crashed);
   if (kind_of(pending) == work_kind::timer && pending.getStep() != 0)
     count_dead_timer(records_, pending);
   const auto subject = pending.getNumber() == 0

@@ -48,7 +48,7 @@ class handler_runner {
   /// Converts the current exception of the code with the name `label`.
   rejection explain_exception(const char* label);
   void add_dead_letter(work_id work, message::StoredMessage::Reader pending,
-                       std::string_view reason);
+                       std::string_view reason, bool has_crashed = false);
   /// Returns the size of all changes so far.
   std::size_t written_bytes() const { return state_bytes_ + records_.written_bytes(); }
   /// Returns one sentence for each dead letter that this object has stored.

@@ -207,12 +207,13 @@ void outbox::erase_effect(std::string_view name, message::StoredMessage::Reader 
 }
 
 std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader failed,
-                                    std::string_view failure) {
+                                    std::string_view failure, bool has_crashed) {
   small_message_builder copy;
   copy.setRoot(failed);
   auto letter = copy.getRoot<message::StoredMessage>();
   letter.setFailure(std::string{failure});
   letter.setFailedMillis(records_.now_ms());
+  letter.setHasCrashed(has_crashed);
   auto id = fmt::format("{}-{:016x}", partition_, work);
   // A client can choose entity keys whose work ids are equal. Keep the letters of both.
   const auto key = text_of(failed.getReceiver().getKey());

@@ -79,7 +79,7 @@ class outbox {
   /// Stores a copy of `failed` as the dead letter of `work`.
   /// @returns the dead letter's id.
   std::string add_dead_letter(work_id work, message::StoredMessage::Reader failed,
-                              std::string_view failure);
+                              std::string_view failure, bool has_crashed = false);
 
   /// Publishes `content` once the request is committed.
   void report(work_report content);

@@ -31,7 +31,7 @@ class outcome_writer {
             std::string_view reason, const std::string& code = {});
   /// Stores `pending` as a dead letter, even if its sender awaits an answer.
   void park_after_crashes(work_id work, message::StoredMessage::Reader pending) {
-    runner_.add_dead_letter(work, pending, crashed_twice_text);
+    runner_.add_dead_letter(work, pending, crashed_twice_text, /*has_crashed=*/true);
   }
 
   /// Returns the operator's rule that selects `work`, or nullopt.

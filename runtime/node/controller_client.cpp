@@ -11,6 +11,28 @@ void report_move(const node_context& node, move_report report) {
   post(node.registry->find(view_agent_key()), std::move(report));
 }
 
+using rejection_code = message::ClusterCommandReply::RejectionCode;
+
+bool is_command_rejection(const failure& error) {
+  return error.code == errc::invalid_config || error.code == errc::not_found ||
+         error.code == errc::conflict;
+}
+
+void write_rejection(const failure& error, message::ClusterCommandReply::Builder out) {
+  out.setRejection(error.text);
+  if (error.code == errc::not_found) out.setRejectionCode(rejection_code::UNKNOWN_NODE);
+  if (error.code == errc::conflict) out.setRejectionCode(rejection_code::CONCURRENT_CHANGE);
+}
+
+failure read_rejection(message::ClusterCommandReply::Reader reply) {
+  const std::string text = reply.getRejection();
+  switch (reply.getRejectionCode()) {
+    case rejection_code::UNKNOWN_NODE: return {errc::not_found, text};
+    case rejection_code::CONCURRENT_CHANGE: return {errc::conflict, text};
+    default: return {errc::invalid_config, text};
+  }
+}
+
 void send_cluster_command(const node_context& node,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
                           command_callback on_reply) {

@@ -38,9 +38,16 @@ struct move_report {
 /// per heartbeat, until the assignment changes. Thread-safe.
 void report_move(const node_context& node, move_report report);
 
+/// Returns true if `error` means that the controller has rejected a command: `not_found` for an
+/// unknown node, `conflict` after a concurrent change, and otherwise `invalid_config`.
+bool is_command_rejection(const failure& error);
+/// Converts between such an error and the controller's reply.
+void write_rejection(const failure& error, message::ClusterCommandReply::Builder out);
+failure read_rejection(message::ClusterCommandReply::Reader reply);
+
 /// Receives the controller's reply, which is valid only during the call, or an error. The error is
-/// `invalid_config` with the controller's reason if the command was rejected, and `unreachable` if
-/// no controller replied within the request timeout. The command may then still take effect.
+/// a rejection, or `unreachable` if no controller replied within the request timeout. The command
+/// may then still take effect.
 using command_callback = std::function<void(result<message::ClusterCommandReply::Reader>)>;
 
 /// Sends the command that `fill` writes to the controller. `on_reply` runs exactly once, usually on

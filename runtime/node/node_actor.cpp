@@ -1,5 +1,7 @@
 #include <understudy/actor.hpp>
 
+#include "runtime/ensure.hpp"
+
 #include <bit>
 #include <utility>
 
@@ -15,13 +17,16 @@ node_actor::~node_actor() = default;
 
 caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
   std::string text = "unknown exception";
+  const char* kind = "exception";
   try {
     std::rethrow_exception(thrown);
   } catch (const std::exception& e) {
     text = e.what();
+    if (dynamic_cast<const invariant_violation*>(&e) != nullptr) kind = "invariant";
   } catch (...) {  // Keep the default text.
   }
-  node_->ports.log->write(severity::error, "actor_failed", {{"actor", name()}, {"reason", text}});
+  node_->ports.log->write(severity::error, "actor_failed",
+                          {{"actor", name()}, {"reason", text}, {"kind", kind}});
   return caf::make_error(caf::sec::runtime_error, std::move(text));
 }
 

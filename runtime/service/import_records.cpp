@@ -125,7 +125,9 @@ bool is_marker_reason(std::string_view text) {
 
 std::optional<rejection> reject_for_marker(const char* reason, message::Request::Reader request) {
   if (reason == nullptr || request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
-  return rejection{message::Reason::OVERLOADED, reason};
+  return rejection{
+      reason == frozen_cluster_reason ? message::Reason::FROZEN : message::Reason::RESTORING,
+      reason};
 }
 
 const service::request_type& import_request_type() {

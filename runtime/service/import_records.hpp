@@ -27,9 +27,9 @@ inline constexpr std::string_view restore_marker_key{"\0.restore\0", 10};
 
 // The texts of the rejections by a partition with a marker, and the partition's reasons in the
 // status.
-inline constexpr const char* unfinished_restore_reason =
+inline constexpr char unfinished_restore_reason[] =
     "a restore has not finished: wait for `restore`, or run it again if it was interrupted";
-inline constexpr const char* frozen_cluster_reason =
+inline constexpr char frozen_cluster_reason[] =
     "`backup --freeze` has frozen the cluster: use the new cluster, or run `backup --unfreeze`";
 
 /// Returns one of the two reasons above if `value`, the record at restore_marker_key, exists and is

@@ -34,6 +34,13 @@ constexpr bool is_handler_rejection(message::Reason reason) {
   return reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN;
 }
 
+/// Returns true if `reason` comes from a partition that responds, but admits no requests for now.
+/// Such a rejection says nothing against the node that has passed it on.
+constexpr bool is_admission_refusal(message::Reason reason) {
+  return reason == message::Reason::OVERLOADED || reason == message::Reason::FROZEN ||
+         reason == message::Reason::RESTORING;
+}
+
 /// The result of one request. The views are valid only during the outcome callback.
 struct outcome {
   /// Whether the request was executed.

@@ -120,7 +120,9 @@ bool user::allows(user_role needed, const key_set& accessed) const {
 
 result<user_table> user_table::parse(std::string_view text, const std::string& file,
                                      user_role anonymous) {
-  auto parsed = read_toml(text, file, [anonymous](const toml_reader& root) {
+  bool has_valid_syntax = false;
+  auto parsed = read_toml(text, file, [&](const toml_reader& root) {
+    has_valid_syntax = true;
     root.allow_only({"user", "certificates_revoked"});
     user_table table{anonymous};
     for (const auto& [name, from] : root.tables_of("user")) {
@@ -143,14 +145,12 @@ result<user_table> user_table::parse(std::string_view text, const std::string& f
     return table;
   });
   if (parsed) return parsed;
+  const auto& error = parsed.error().text;
+  if (has_valid_syntax) return failure{errc::invalid_config, mask_secrets(error)};
   // The description of a syntax error quotes the input, which may be a secret pasted by mistake.
-  const auto error = mask_secrets(parsed.error().text);
-  constexpr std::string_view syntax_error = "not valid TOML";
-  const auto at = error.find(syntax_error);
-  return failure{errc::invalid_config, at == error.npos
-                                           ? error
-                                           : error.substr(0, at + syntax_error.size()) +
-                                                 "; correct this line of the users file"};
+  const auto position = error.substr(0, error.find(": ", file.size()));
+  return failure{errc::invalid_config,
+                 mask_secrets(position) + ": not valid TOML; correct this line of the users file"};
 }
 
 std::string user_table::to_toml() const {
@@ -262,7 +262,7 @@ result<std::string> revise_users(const std::string& previous, const std::string&
   };
   if (!is_forced && ((before->has_operator() && !after->has_operator()) ||
                      (has_secret(*before) && !has_secret(*after))))
-    return failure{errc::invalid_input, last_operator_text};
+    return failure{errc::not_permitted, last_operator_text};
   const auto& revoked = before->revocations();
   for (const auto& [name, until_ms] : revoked)
     // A forced change may correct a time that a wrong clock has put into the future.

@@ -129,7 +129,7 @@ class user_table {
 
 /// Applies the rules for every change of the users, and returns the text that replaces `previous`.
 /// That text is `wanted` with all earlier revocations, and with the certificates of the removed
-/// users revoked up to `time_ms`. Unless `is_forced`, fails with last_operator_text if the change
+/// users revoked up to `time_ms`. Unless `is_forced`, fails with `not_permitted` if the change
 /// takes the last operator away.
 result<std::string> revise_users(const std::string& previous, const std::string& wanted,
                                  std::int64_t time_ms, bool is_forced);
@@ -142,6 +142,8 @@ inline constexpr const char* last_operator_text =
 /// The reason why a node refuses logins while user_table::is_pending().
 inline constexpr std::string_view users_pending_text =
     "the node has not received the cluster's users yet; start the other nodes, or use another node";
+/// The member `code` of an HTTP response with that text.
+inline constexpr const char* users_pending_code = "users_pending";
 
 /// Returns a new secret of 64 hexadecimal digits from OpenSSL's random number generator.
 /// @throws std::runtime_error if the generator fails.

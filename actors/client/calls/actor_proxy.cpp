@@ -103,7 +103,8 @@ class actor_proxy final : public node_actor {
   // -- The caller's side
 
   void execute(const execute_batch& batch) {
-    if (has_lost_rights(node(), batch)) return refuse_batch(node(), batch, rights_withdrawn_text);
+    if (has_lost_rights(node(), batch))
+      return refuse_batch(node(), batch, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
     for (auto each : batch.requests) calls_->start(batch.service, std::move(each));
   }
 

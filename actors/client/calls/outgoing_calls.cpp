@@ -92,7 +92,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
     return;
   // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
   if (waiting.request.flow.caller != 0 && waiting.withdrawal_count != node().withdrawal_count())
-    return fail(waiting, message::Reason::STOPPING, rights_withdrawn_text);
+    return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
   waiting.sent = {++last_number_, *instance};
   if (instance->node != node().id) return transmit(waiting, now);
   // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.

@@ -231,7 +231,9 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
       json_or_null(work.getBody(), handler ? std::optional{handler->request} : std::nullopt));
   if (work.hasFailure()) out.setFailure(work.getFailure());
   out.setFailedMillis(work.getFailedMillis());
-  out.setCrashed(work.getFailure().cStr() == entities::crashed_twice_text);
+  out.setCrashed(work.getHasCrashed());
+  out.setIsReport(type.kind == work_kind::continuation && work.hasFailure() &&
+                  work.getStep() == entities::no_function);
   if (work.getName().size() > 0) out.setName(work.getName());
   out.setCreatedMillis(work.getCreatedMillis());
   if (!work.hasRequest()) out.setDueMillis(work.getDueMillis());

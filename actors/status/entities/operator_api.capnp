@@ -23,6 +23,7 @@ struct WorkItem {            # Pending work, or a dead letter.
   dueMillis @11 :Int64 $Json.name("due_ms");  # When a timer fires or an effect ends, or 0.
   attempts @12 :UInt32;      # The failed attempts of an effect.
   waitsFor @13 :Text $Json.name("waits_for");
+  isReport @14 :Bool $Json.name("is_report");  # True if the letter only reports an abandoned flow.
 }
 
 struct DeadLetterList {      # The response to GET /api/v1/dead-letters/SERVICE.

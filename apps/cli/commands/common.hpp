@@ -98,7 +98,7 @@ inline std::int64_t command_time_ms() {
 /// The place where a command reads and replaces the settings or the users.
 struct text_store {
   std::function<result<std::string>()> load;
-  /// Replaces the text that load() has returned. `errc::overloaded` means that the text has changed
+  /// Replaces the text that load() has returned. `errc::conflict` means that the text has changed
   /// meanwhile, and that the caller should load it again.
   std::function<status(const std::string&)> save;
 };

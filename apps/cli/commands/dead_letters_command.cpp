@@ -3,7 +3,6 @@
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/commands.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/entity/flows/flow_record.hpp"
 #include "runtime/entity/outbox.hpp"
 #include "runtime/json/json.hpp"
 
@@ -87,8 +86,7 @@ class dead_letter_client {
                                ": skipped, because it has crashed two nodes; deploy the fix, "
                                "then replay it by its ID");
           ++counts.crashed;
-        } else if (action == "replay" && each.getKind() == "continuation" &&
-                   each.getFailure().startsWith(entities::abandoned_flow_text)) {
+        } else if (action == "replay" && each.getIsReport()) {
           print_line("{}: skipped, because it only reports an abandoned flow", id);
           ++counts.reports;
         } else {

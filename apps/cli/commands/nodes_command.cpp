@@ -251,9 +251,8 @@ int change_membership(const cluster_config& config, const nodes_options& options
   if (!response)
     return report_failure(response.error().text + "; repeat the command, which is safe");
   if (response->status != 200) {
-    const auto text = explanation_in(*response);
-    return report_failure(text,
-                          text.starts_with(metadata::unknown_node_text) ? exit_usage : exit_failed);
+    const bool is_unknown_node = codes_in(*response).code == to_string(errc::not_found);
+    return report_failure(explanation_in(*response), is_unknown_node ? exit_usage : exit_failed);
   }
   capnp::MallocMessageBuilder arena;
   auto reply = arena.initRoot<message::NodeCommandReply>();

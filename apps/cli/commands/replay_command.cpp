@@ -180,7 +180,7 @@ replay_outcome outcome_of(const http_response& response) {
     const auto value = has_etag ? parse_etag(etag->second).value_or(0) : 0;
     return {loss_state::REPLAYED, response.body, value};
   }
-  const bool changed = response.body.find("\"reason\":\"preconditionFailed\"") != std::string::npos;
+  const bool changed = codes_in(response).reason == "preconditionFailed";
   const bool not_executed = changed || response.status == 503 || response.status == 400 ||
                             response.status == 401 || response.status == 403 ||
                             response.status == 404 || response.status == 422;

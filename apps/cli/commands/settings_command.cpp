@@ -35,7 +35,9 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
     const auto text = explanation_in(*response);
     if ((*response).status == 504)
       return failure{errc::timed_out, "the change may still take effect: " + text};
-    return failure{text == concurrent_change_text ? errc::overloaded : errc::invalid_input, text};
+    for (const auto code : {errc::conflict, errc::not_permitted})
+      if (codes_in(*response).code == to_string(code)) return failure{code, text};
+    return failure{errc::invalid_input, text};
   };
   const auto version = std::make_shared<std::uint64_t>();
   const auto load = [call, path, version]() -> result<std::string> {

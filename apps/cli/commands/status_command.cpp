@@ -90,15 +90,11 @@ void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status
                   std::to_string(lag)});
 }
 
-bool has_denied_access(cluster_status::Node::Reader node) {
-  return node.getError().startsWith(access_denied_prefix);
-}
-
 void add_rows(table& rows, const cluster_config& config, cluster_status::Reader cluster,
               cluster_status::Node::Reader node, bool partitions) {
   if (!node.getReachable()) {
     rows.push_back(
-        {node.getNode(), has_denied_access(node) ? "up" : "unreachable", node.getError()});
+        {node.getNode(), node.getAccessDenied() ? "up" : "unreachable", node.getError()});
     return;
   }
   if (node.getStatus().getServices().size() == 0) rows.push_back({node.getNode(), "up", ""});
@@ -276,7 +272,7 @@ int show_status(const discovered_cluster& found, const status_options& options) 
   std::string refusal;
   for (auto node : cluster.getNodes()) {
     any_reached = any_reached || node.getReachable();
-    if (has_denied_access(node)) refusal = node.getError().cStr();
+    if (node.getAccessDenied()) refusal = node.getError().cStr();
   }
   if (options.json)
     print_document(to_json_document(cluster));

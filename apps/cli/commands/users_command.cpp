@@ -97,8 +97,8 @@ int run_users_command(const users_options& options, const text_store& store) {
       print_document(*report);
       return exit_ok;
     }
-    if (saved.error().text == last_operator_text) return usage_error(last_operator_text);
-    if (saved.error().code != errc::overloaded || attempt == 30)
+    if (saved.error().code == errc::not_permitted) return usage_error(saved.error().text);
+    if (saved.error().code != errc::conflict || attempt == 30)
       return report_failure(saved.error().text);
     std::this_thread::sleep_for(std::chrono::milliseconds{10 * attempt});
   }

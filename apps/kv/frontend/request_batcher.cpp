@@ -58,6 +58,8 @@ std::string error_reply_for(const understudy::outcome& outcome, bool read_only) 
            outcome.text + ")";
   switch (outcome.reason) {
     case Reason::OVERLOADED: return "BUSY " + outcome.text + "; the command was not executed";
+    case Reason::FROZEN: return "FROZEN " + outcome.text;
+    case Reason::RESTORING: return "LOADING " + outcome.text;
     case Reason::DISK_FULL:
       return "MISCONF no space left on disk: writes are rejected until space is freed (" +
              outcome.text + ")";

@@ -27,6 +27,9 @@ enum class errc : unsigned char {
   invalid_config,
   invalid_input,  ///< The input is malformed. The error text gives the position.
   timed_out,      ///< A request was sent, and its reply has not arrived in time.
+  conflict,       ///< Another change came first. Read the current state, and then try again.
+  not_permitted,  ///< The user lacks a right, or the change would lock the operators out.
+  frozen,         ///< `backup --freeze` has frozen the cluster.
 };
 /// Returns the name of the enumerator, such as "disk_full".
 std::string to_string(errc code);

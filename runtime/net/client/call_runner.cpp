@@ -133,7 +133,7 @@ std::int64_t call_runner::seconds_to_wait(const routed_call& routed,
 // Every node passes on the rejections of one overloaded leader. If these counted as failures, the
 // client would send all calls to one node, on new connections, just when the load is highest.
 void call_runner::leave_node(node_pool& pool, message::Reason reason) {
-  if (reason != message::Reason::OVERLOADED) return pool.report_failure(at_.node);
+  if (!is_admission_refusal(reason)) return pool.report_failure(at_.node);
   at_.overloaded = at_.node;
   if (!suits_any_node_) pool.move_home_from(at_.node);
 }

@@ -226,7 +226,7 @@ kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head)
 std::string node_pool::describe(const node_ref& node, const kj::Exception& error) const {
   const std::string cause = error.getDescription().cStr();
   const auto address = to_string(node->admin);
-  if (cause.starts_with(tls_exception_prefix)) return address + ": " + cause;
+  if (is_tls_exception(error)) return address + ": " + cause;
   if (error.getType() == kj::Exception::Type::OVERLOADED)
     return address + " did not respond in time";
   if (error.getType() == kj::Exception::Type::DISCONNECTED)

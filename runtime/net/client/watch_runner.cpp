@@ -32,7 +32,7 @@ kj::Promise<void> watch_runner::reconnect_forever() {
                     kj::evalNow([this] { return open_stream(); }))
       .then([this](bool is_open) { return is_open ? read_events() : kj::READY_NOW; })
       .catch_([this](const kj::Exception& error) {
-        if (std::string_view{error.getDescription().cStr()}.starts_with(tls_exception_prefix))
+        if (is_tls_exception(error))
           report_if_final(
               final_rejection(message::Reason::UNREACHABLE, pool_.describe(at_.node, error)));
       })

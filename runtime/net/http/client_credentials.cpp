@@ -111,8 +111,7 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> client_credentials::secure(
         const auto reason =
             check ? check(server->peer_key_hash(), has_pinned_key(server->peer_names())) : "";
         if (!reason.empty())
-          kj::throwFatalException({kj::Exception::Type::FAILED, __FILE__, __LINE__,
-                                   kj::str((std::string{tls_exception_prefix} + reason).c_str())});
+          kj::throwFatalException(tls_exception(reason, kj::Exception::Type::FAILED));
         return kj::mv(opened);
       });
 }

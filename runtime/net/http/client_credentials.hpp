@@ -42,7 +42,7 @@ class client_credentials {
   /// Performs the TLS handshake on the connected `stream`, and resolves to the encrypting stream.
   /// Resolves to `stream` itself if the credentials do not use TLS. The server's certificate must
   /// contain `server_name`, which is node_certificate_name() for a node. The description of an
-  /// exception starts with tls_exception_prefix if TLS has failed. The caller sets the timeout.
+  /// exception satisfies is_tls_exception() if TLS has failed. The caller sets the timeout.
   kj::Promise<kj::Own<kj::AsyncIoStream>> secure(kj::Own<kj::AsyncIoStream> stream,
                                                  std::string server_name) const;
 

@@ -68,7 +68,7 @@ result<http_response> call_with_event_loop(const endpoint& address, const http_r
     return response;
   } catch (const kj::Exception& e) {
     const std::string cause = e.getDescription().cStr();
-    if (cause.starts_with(tls_exception_prefix)) error.text = to_string(address) + ": " + cause;
+    if (is_tls_exception(e)) error.text = to_string(address) + ": " + cause;
     return error;
   }
 }

@@ -258,7 +258,8 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
     return std::nullopt;
   }
   if (table->is_pending())
-    return http_failure(503, "rejected", "stopping", std::string{users_pending_text});
+    return http_failure(503, "rejected", "stopping", std::string{users_pending_text},
+                        users_pending_code);
   users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
                request.peer);
   auto response = http_error(

@@ -6,12 +6,18 @@ namespace understudy {
 
 namespace {
 
-kj::Exception tls_exception(const std::string& reason) {
-  return {kj::Exception::Type::DISCONNECTED, __FILE__, __LINE__,
-          kj::str(tls_exception_prefix.data(), reason.c_str())};
-}
+/// KJ's exceptions have no error code, so the name of their source file serves as a tag.
+constexpr std::string_view tls_origin = "understudy-tls";
 
 }  // namespace
+
+kj::Exception tls_exception(const std::string& reason, kj::Exception::Type type) {
+  return {type, tls_origin.data(), __LINE__, kj::str("TLS: ", reason.c_str())};
+}
+
+bool is_tls_exception(const kj::Exception& error) {
+  return error.getFile() != nullptr && error.getFile() == tls_origin;
+}
 
 tls_stream::tls_stream(kj::Own<kj::AsyncIoStream> socket, std::unique_ptr<tls_channel> channel,
                        std::string plaintext, std::string outgoing)

@@ -10,8 +10,11 @@
 
 namespace understudy {
 
-/// Starts the description of each kj::Exception that reports a failure of TLS.
-inline constexpr std::string_view tls_exception_prefix = "TLS: ";
+/// Returns an exception which says that TLS has failed for `reason`.
+kj::Exception tls_exception(const std::string& reason,
+                            kj::Exception::Type type = kj::Exception::Type::DISCONNECTED);
+/// Returns true if `error` comes from tls_exception().
+bool is_tls_exception(const kj::Exception& error);
 
 /// A stream that encrypts another stream. The end of the socket counts as the end of the stream
 /// even without close_notify, because HTTP detects a truncated message by its length.

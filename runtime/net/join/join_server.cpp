@@ -210,7 +210,7 @@ void audit_join(const node_context& self, message::ClusterCommand::Join::Reader 
 /// Audits a join that has ended with `error`. Anybody can cause these lines, so they are limited.
 void audit_failed_join(const node_context& self, message::JoinRequest::Reader request,
                        const join_origin& origin, const failure& error, join_audit_limit& limit) {
-  const bool is_refused = error.code == errc::invalid_config;
+  const bool is_refused = is_command_rejection(error);
   if (request.getIsPreview() && (request.getIsMember() || !is_refused)) return;
   const std::lock_guard lock{limit.mutex};
   if (limit.lines.should_log(host_of(origin.address) + " " + error.text, self.ports.clock->now()))

@@ -82,6 +82,7 @@ TEST_F(BackupCommands, FreezeTheClusterAndMultiplyItsPartitions) {
            std::string::npos;
   }));
   EXPECT_THAT(source_.http_get("b", "/readyz"), HasSubstr("has frozen the cluster"));
+  EXPECT_THAT(client.run({"GET", "key2"}).text, testing::StartsWith("FROZEN "));
 
   process_cluster target{{"x"}, "", "partitions = 12\n", "lan"};
   expect_restored(target);

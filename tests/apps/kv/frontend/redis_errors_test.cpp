@@ -18,6 +18,8 @@ TEST(RedisFrontend, MapsFailedOutcomesToRedisErrors) {
        "-TRYAGAIN no leader; the command was not executed\r\n"},
       {{Outcome::REJECTED, Reason::OVERLOADED, "too much"},
        "-BUSY too much; the command was not executed\r\n"},
+      {{Outcome::REJECTED, Reason::FROZEN, "retired"}, "-FROZEN retired\r\n"},
+      {{Outcome::REJECTED, Reason::RESTORING, "not yet"}, "-LOADING not yet\r\n"},
       {{Outcome::REJECTED, Reason::FAILED, "two\r\nlines"}, "-ERR two  lines\r\n"},
       {{Outcome::REJECTED, Reason::DISK_FULL, "b: full"},
        "-MISCONF no space left on disk: writes are rejected until space is freed (b: full)\r\n"},

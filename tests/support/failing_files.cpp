@@ -13,6 +13,8 @@
 //            torn         writes half of the bytes, then fails with EIO
 //            torn-kill    writes half of the bytes, then kills the process
 //            flip         flips one bit of a read or write, in the middle or at OFFSET
+//            slow         delays a sync by half a second
+//            hang         blocks a sync until the rule is removed
 //     PART   a substring of the file's path
 //     after  the number of matching calls to skip first
 //     times  the number of faults to inject (default: unlimited)
@@ -158,6 +160,16 @@ void flip(char* bytes, std::size_t size, const hit& which) {
   if (place < size) bytes[place] = static_cast<char>(bytes[place] ^ 4);
 }
 
+/// Injects the fault of a sync. Returns false if the sync must fail, and sets errno.
+bool may_sync(int fd) {
+  auto injected = layer().match_fault("sync", fd, 0, 0);
+  for (; injected && injected->fault == "hang"; injected = layer().match_fault("sync", fd, 0, 0))
+    ::usleep(100'000);
+  if (!injected) return true;
+  if (injected->fault == "slow") return ::usleep(500'000), true;
+  return errno = error_of(*injected), false;
+}
+
 /// Performs a write with an injected fault. `write(from, size)` is the real system call.
 template <class Write>
 ssize_t write_with_fault(const hit& which, const void* from, std::size_t size, Write write) {
@@ -204,16 +216,12 @@ ssize_t pread(int fd, void* to, std::size_t size, off_t at) {
 
 int fsync(int fd) {
   static const auto real = next<decltype(&fsync)>("fsync");
-  if (const auto injected = layer().match_fault("sync", fd, 0, 0))
-    return errno = error_of(*injected), -1;
-  return real(fd);
+  return may_sync(fd) ? real(fd) : -1;
 }
 
 int fdatasync(int fd) {
   static const auto real = next<decltype(&fdatasync)>("fdatasync");
-  if (const auto injected = layer().match_fault("sync", fd, 0, 0))
-    return errno = error_of(*injected), -1;
-  return real(fd);
+  return may_sync(fd) ? real(fd) : -1;
 }
 
 int ftruncate(int fd, off_t size) noexcept {

@@ -75,7 +75,10 @@ understudy_test_run(repair_procedures LABEL cluster COST 15
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/procedures_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_resources LABEL net COST 55
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/resources_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
-set_tests_properties(repair_resources PROPERTIES SKIP_RETURN_CODE 77)
+understudy_test_run(repair_causes LABEL net COST 20
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/causes_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>
+                    ENVIRONMENT UNDERSTUDY_FAILING_FILES_LIBRARY=$<TARGET_FILE:failing_files>)
+set_tests_properties(repair_causes repair_resources PROPERTIES SKIP_RETURN_CODE 77)
 
 foreach(folder dashboard determinism docs formats metrics package soak)
   add_subdirectory(${folder})

@@ -8,6 +8,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -41,6 +42,30 @@ def measure(what):
     start = time.monotonic()
     yield
     print(f"measure: {what} after {time.monotonic() - start:.1f} s", flush=True)
+
+
+def enter_private_namespaces():
+    unshare = ["unshare", "--mount", "--net"]
+    if "UNDERSTUDY_UNSHARED" not in os.environ:
+        if not shutil.which("ip") or subprocess.call([*unshare, "true"]) != 0:
+            print("skipped: needs root and iproute2")
+            sys.exit(77)
+        os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, "UNDERSTUDY_UNSHARED": "1"})
+    subprocess.check_call("ip link set lo up".split())
+
+
+def mount_disks(cluster, nodes, mebibytes):
+    for node in nodes:
+        (path := cluster.directory / node).mkdir(exist_ok=True)
+        subprocess.check_call(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", path])
+        cluster.cleanups.callback(subprocess.call, ["umount", "--lazy", path])
+
+
+def fill_disk(cluster, node):
+    """Takes every free block, as another program might."""
+    with contextlib.suppress(OSError), open(cluster.directory / node / "filler", "ab", buffering=0) as filler:
+        while True:
+            filler.write(bytes(1 << 20))
 
 
 class OperatedCluster(Cluster):

@@ -12,32 +12,8 @@ import sys
 import unittest
 
 sys.dont_write_bytecode = True
-from harness import (AUCTION, KEYS_PER_MIB, LEADER_LEADER, LEADERLESS, LIMIT_S, ROCKSDB, SMALL_LOG, OperatedCluster, main, measure,
-                     only_in_soak)
-
-
-def enter_private_namespaces():
-    unshare = ["unshare", "--mount", "--net"]
-    if "UNDERSTUDY_UNSHARED" not in os.environ:
-        if not shutil.which("ip") or subprocess.call([*unshare, "true"]) != 0:
-            print("skipped: needs root and iproute2")
-            sys.exit(77)
-        os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, "UNDERSTUDY_UNSHARED": "1"})
-    subprocess.check_call("ip link set lo up".split())
-
-
-def mount_disks(cluster, nodes, mebibytes):
-    for node in nodes:
-        (path := cluster.directory / node).mkdir(exist_ok=True)
-        subprocess.check_call(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", path])
-        cluster.cleanups.callback(subprocess.call, ["umount", "--lazy", path])
-
-
-def fill_disk(cluster, node):
-    """Takes every free block, as another program might."""
-    with contextlib.suppress(OSError), open(cluster.directory / node / "filler", "ab", buffering=0) as filler:
-        while True:
-            filler.write(bytes(1 << 20))
+from harness import (AUCTION, KEYS_PER_MIB, LEADER_LEADER, LEADERLESS, LIMIT_S, ROCKSDB, SMALL_LOG, OperatedCluster,
+                     enter_private_namespaces, fill_disk, main, measure, mount_disks, only_in_soak)
 
 
 def start_in_cgroup(cluster, node, mebibytes):

@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""Applies one lasting fault to three real nodes under each replication, while clients write through every node.
+
+In each cell of that table, the first finding must name the faulty node, disk or link. If all nodes are still ready under the
+fault of a node or a disk, each of them is stopped in turn, and the other two must keep serving. A bad link must leave all nodes
+ready, because the third node connects the other two.
+
+Needs root, and runs in namespaces of its own. `make test` runs the cells of SAMPLE, and `make soak` all. UNDERSTUDY_CELLS selects
+cells by a regular expression instead.
+"""
+
+import collections
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+import traceback
+
+sys.dont_write_bytecode = True
+from harness import LIMIT_S, SMALL_LOG, OperatedCluster, enter_private_namespaces, fill_disk, mount_disks
+
+PATTERNS = "leader-follower", "leader-leader", "leaderless"
+SAMPLE = "leader-follower/hanging-disk|leader-leader/cut-link|leaderless/full-disk"
+KEYS = range(24)  # Reach all partitions.
+STEADY_S = 6  # Exceeds the request timeout, so that the status has seen the outcomes of the writes.
+
+
+class FaultyCluster(OperatedCluster):
+    """The node c has the faults of nodes and disks, and the link between a and c those of links."""
+
+    def __init__(self, pattern):
+        super().__init__(f'replication = "{pattern}"\n{SMALL_LOG}')
+        self.firewall = f"ip causes{self.link_ports['a']}"
+
+    def set_up(self):
+        mount_disks(self, "abc", 128)
+        # All nodes use loopback, so the firewall tells them apart by their group ids, and marks the connections that they open.
+        marks = "".join(f"meta skgid {port} ct direction original ct mark set {port}; " for port in self.link_ports.values())
+        subprocess.check_call(["nft", f"table {self.firewall} {{ chain out {{ type filter hook output priority 0; {marks}}}; }}"])
+        self.cleanups.callback(subprocess.call, ["nft", f"delete table {self.firewall}"])
+        self.start("abc")
+        self.wait_until_ready()
+        self.wait_until_healthy("b")
+
+    def start(self, nodes):
+        for node in nodes:
+            preload = {"LD_PRELOAD": os.environ["UNDERSTUDY_FAILING_FILES_LIBRARY"], "UNDERSTUDY_FAILING_FILES": "faults",
+                       "UNDERSTUDY_FAILING_BELOW": str(self.directory / node),
+                       "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+            super().start(node, group=self.link_ports[node], env={**os.environ, **(preload if node == "c" else {})})
+
+    def break_syncs(self, fault):
+        (rules := self.directory / "faults.new").write_text(f"sync {fault} /\n")
+        rules.rename(self.directory / "faults")
+
+    def drop_packets(self, *directions, percent=100):
+        """Drops packets from the first node of each direction to the second, whichever has opened the connection."""
+        chance = f"numgen random mod 100 < {percent}" if percent < 100 else ""
+        drops = "".join(f"meta l4proto {{ tcp, udp }} ct mark {self.link_ports[opener]} ct original proto-dst {self.link_ports[listener]} "
+                        f"ct direction {direction} {chance} drop; " for source, target in directions
+                        for opener, listener, direction in ((source, target, "original"), (target, source, "reply")))
+        subprocess.check_call(["nft", f"table {self.firewall} {{ chain in {{ type filter hook input priority 0; {drops}}}; }}"])
+
+    def try_write(self, node, key):
+        status, _ = self.request(node, "POST", "/api/v1/services/kv/Command", {"arguments": ["SET", str(key), "x"]}, timeout_s=10)
+        return status == 200
+
+    def is_ready(self, node):
+        return self.request(node, "GET", "/readyz", timeout_s=3)[0] == 200
+
+    @contextlib.contextmanager
+    def clients(self):
+        has_ended = threading.Event()
+
+        def write(node):
+            for key in itertools.cycle(KEYS):
+                self.try_write(node, key)
+                if has_ended.wait(0.1):
+                    return
+
+        for node in "abc":
+            threading.Thread(target=write, args=node, daemon=True).start()
+        try:
+            yield
+        finally:
+            has_ended.set()
+
+
+# `ends` are the nodes that the first finding may list, and `ready` the nodes that must be ready.
+Fault = collections.namedtuple("Fault", "apply code ends ready")
+FAULTS = {
+    "dead-node": Fault(lambda cluster: cluster.kill("c"), "node_unreachable", "c", "ab"),
+    "paused-node": Fault(lambda cluster: cluster.processes["c"].send_signal(signal.SIGSTOP), "node_unreachable", "c", "ab"),
+    "full-disk": Fault(lambda cluster: fill_disk(cluster, "c"), "disk_full", "c", "ab"),
+    "slow-disk": Fault(lambda cluster: cluster.break_syncs("slow"), "disk_slow", "c", "abc"),
+    "hanging-disk": Fault(lambda cluster: cluster.break_syncs("hang"), "disk_stalled", "c", "ab"),
+    "cut-link": Fault(lambda cluster: cluster.drop_packets("ac", "ca"), "link_cut", "ac", "abc"),
+    "one-way-link": Fault(lambda cluster: cluster.drop_packets("ac"), "link_cut", "ac", "abc"),
+    "lossy-link": Fault(lambda cluster: cluster.drop_packets("ac", "ca", percent=20), "link_lossy|link_cut", "ac", "abc"),
+}
+
+
+def names_cause(findings, fault):
+    first = findings[0]
+    assert not [each for each in findings if each["code"].startswith("profile_")], f"the profile is blamed: {findings}"
+    return (re.fullmatch(fault.code, first["code"]) and first["nodes"] and set(first["nodes"]) <= set(fault.ends)
+            and set(fault.ends) == set(re.findall(r"\b[bc]\b|\ba\b(?! sync)", first["reason"])))
+
+
+def await_steady_status(cluster, fault):
+    """Waits until the first finding and the readiness have been right for STEADY_S. Returns whether all nodes were ready at
+    some moment of that time."""
+    deadline, wrong_at, were_all_ready = time.monotonic() + LIMIT_S, time.monotonic(), False
+    while time.monotonic() < wrong_at + STEADY_S:
+        findings = (cluster.overview("b") or {}).get("findings")
+        ready = {node for node in "abc" if cluster.is_ready(node)}
+        if findings and names_cause(findings, fault) and ready >= set(fault.ready):
+            were_all_ready |= len(ready) == 3
+        else:
+            assert time.monotonic() < deadline, f"ready: {ready}, findings: {findings}"
+            wrong_at, were_all_ready = time.monotonic(), False
+        time.sleep(0.5)  # Paces the samples.
+    return were_all_ready
+
+
+def expect_writes(cluster, nodes):
+    for node, key in itertools.product(nodes, KEYS[:12]):
+        cluster.wait_until(f"a write of key {key} through {node}", lambda: cluster.try_write(node, key))
+
+
+def restart_each_node(cluster):
+    for node in "abc":
+        cluster.processes[node].terminate()
+        cluster.processes.pop(node).wait(LIMIT_S)
+        expect_writes(cluster, cluster.processes)
+        cluster.start(node)
+        cluster.wait_until_ready()
+
+
+def check_cell(cluster, fault):
+    """Returns a summary."""
+    cluster.set_up()
+    with cluster.clients():
+        fault.apply(cluster)
+        start = time.monotonic()
+        were_all_ready = await_steady_status(cluster, fault)
+        summary = f"right after {time.monotonic() - start - STEADY_S:.0f} s, {'all' if were_all_ready else 'not all'} ready"
+        cluster.wait_until("the same from the command", lambda: names_cause(
+            json.loads(cluster.command("status --json", code=None))["findings"], fault))
+    expect_writes(cluster, fault.ready)
+    if were_all_ready and len(fault.ends) == 1:
+        restart_each_node(cluster)
+    return summary
+
+
+def run_cell(name):
+    pattern, fault = name.split("/")
+    try:
+        with FaultyCluster(pattern) as cluster:
+            summary = check_cell(cluster, FAULTS[fault])
+    except (AssertionError, OSError, RuntimeError, subprocess.SubprocessError):
+        print(f"{name}: FAILED; repeat with UNDERSTUDY_CELLS={name}\n{traceback.format_exc(-2)}\n", end="", flush=True)
+        return False
+    print(f"{name}: {summary}\n", end="", flush=True)
+    return True
+
+
+def main():
+    if not shutil.which("nft"):
+        print("skipped: needs nftables")
+        return 77
+    selection = os.environ.get("UNDERSTUDY_CELLS") or ("" if os.environ.get("UNDERSTUDY_SOAK") else SAMPLE)
+    names = [name for pattern in PATTERNS for fault in FAULTS if re.search(selection, name := f"{pattern}/{fault}")]
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:  # A cell mostly waits for timeouts.
+        outcomes = list(pool.map(run_cell, names))
+    return 0 if outcomes and all(outcomes) else 1
+
+
+enter_private_namespaces()
+sys.exit(main())

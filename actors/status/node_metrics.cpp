@@ -4,12 +4,15 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/status/cluster_health.hpp"
+#include "actors/status/dashboard/cluster_json.hpp"
+#include "actors/status/dashboard/dashboard_actor.hpp"
 #include "actors/status/node_status.hpp"
 #include "actors/status/readiness.hpp"
 #include "actors/status/resource_status.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/live/process_metrics.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/posix/thread_clocks.hpp"
 #include "runtime/service/receiver_info.hpp"
 #include "runtime/telemetry/telemetry.hpp"
@@ -20,7 +23,11 @@ namespace understudy {
 
 namespace {
 
-constexpr std::chrono::milliseconds scrape_view_timeout{1000};
+/// A second each for the reports of the other nodes, and for the state of the local replicas.
+constexpr std::chrono::milliseconds scrape_view_timeout{2000};
+/// The findings need a report from every node. If every node counted them, the cost of a scrape
+/// would grow with the square of the cluster's size.
+constexpr std::ptrdiff_t counting_nodes_max = 3;
 
 void name_request_types(telemetry& recorder, const service& definition, bool is_plain_actor) {
   const auto& name = definition.name();
@@ -122,6 +129,29 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
       controller_of(view) == local_node ? 1 : 0);
 }
 
+/// Returns true if `node` is among the first nodes of the view that it takes for running. Call on
+/// the event loop.
+bool counts_findings(const node_context& node) {
+  const auto view = node.view();
+  const auto own = std::ranges::find(view->nodes, node.id, &peer::id);
+  return std::count_if(view->nodes.begin(), own, [&node](const peer& each) {
+           return node.links->is_running(each.id);
+         }) < counting_nodes_max;
+}
+
+/// Includes the codes without a finding, so that a query can tell whether all nodes agree.
+std::string finding_metrics(const cluster_snapshot& cluster) {
+  const auto found = cluster_findings(cluster);
+  metrics registry;
+  for (const auto& kind : finding_kinds())
+    if (kind.code != finding_code::ok)
+      registry
+          .make_gauge("understudy_findings", "Findings of the whole cluster, as this node sees it",
+                      {{"code", kind.name}, {"level", name_of(kind.level)}})
+          .set(static_cast<double>(std::ranges::count(found, kind.code, &finding::code)));
+  return registry.text();
+}
+
 void add_thread_metrics(metrics& registry, const thread_clocks& threads) {
   for (const auto& [name, time] : threads.read())
     registry
@@ -181,10 +211,20 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   const auto admin = node.registry->find(admin_key());
   if (!admin) return reply.send(respond({}));
   reply.set_fallback(scrape_view_timeout, respond({}));
-  post(admin,
-       node_snapshot_query{[reply, respond](const std::shared_ptr<const node_snapshot>& view) {
-         reply.run_on_worker([reply, respond, view] { reply.send(respond(*view)); });
-       }});
+  // Runs on the event loop, whose admin actor keeps `node` alive.
+  const auto on_view = [&node, reply, respond](const std::shared_ptr<const node_snapshot>& view) {
+    const auto finish = [=](const std::shared_ptr<const cluster_snapshot>& cluster) {
+      reply.run_on_worker([=] {
+        auto response = respond(*view);
+        if (cluster) response.body += finding_metrics(*cluster);
+        reply.send(std::move(response));
+      });
+    };
+    const auto dashboard = node.registry->find(dashboard_key());
+    if (!dashboard || !counts_findings(node)) return finish(nullptr);
+    post(dashboard, cluster_query{finish});
+  };
+  post(admin, node_snapshot_query{on_view});
 }
 
 }  // namespace understudy

@@ -18,8 +18,8 @@ void describe_program(const node_context& node, const std::string& name,
                       const std::string& application_version, const std::vector<service>& services);
 
 /// Responds with all metrics of the node. If the event loop does not report the state of the
-/// replicas within a second, the response shows the services as not ready, and has no replication
-/// lag. Reads files in /proc, so call this function on a worker thread.
+/// replicas within two seconds, the response shows the services as not ready, and has no
+/// replication lag. Reads files in /proc, so call this function on a worker thread.
 void send_metrics(const node_context& node, const std::vector<reported_service>& services,
                   const http_reply& reply);
 

@@ -19,21 +19,23 @@ groups:
           summary: "{{ $labels.instance }} does not respond."
           description: "Start the node before another node fails."
 
-      - alert: UnderstudyNodeUnreachable
-        expr: max by (job, node) (understudy_node_alive == 0)
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "Other nodes receive no heartbeats from {{ $labels.node }}."
-          description: "If the node is running, check the network between the nodes."
-
-      - alert: UnderstudyServiceUnavailable
-        expr: max by (job, service) (understudy_service_ready) == 0
+      - alert: UnderstudyUnavailable
+        expr: |
+          # All nodes must agree, because a node that is cut off takes the cluster for unavailable.
+          min by (job) (sum by (job, instance) (understudy_findings{level="unavailable"})) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node is ready to serve {{ $labels.service }}."
-          description: "The response of /readyz gives the reason. Usually a majority of the nodes is down."
+          summary: "A service of {{ $labels.job }} is unavailable."
+          description: "The command `status` names the cause and the next step."
+
+      - alert: UnderstudyFinding
+        expr: max by (job, code) (understudy_findings{level=~"degraded|unavailable"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has the finding {{ $labels.code }}."
+          description: "The command `status` names the nodes and the next step. See docs/reference/findings.md."
 
       - alert: UnderstudyNodeNotReady
         expr: understudy_service_ready == 0
@@ -42,24 +44,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready to serve {{ $labels.service }}."
           description: "The response of /readyz gives the reason."
-
-      - alert: UnderstudyMoveStuck
-        expr: |
-          max by (job) (understudy_oldest_move_version) > 0
-            and max by (job) (understudy_oldest_move_version) == max by (job) (understudy_oldest_move_version offset 1h)
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "A move in {{ $labels.job }} has been in the same step for an hour."
-          description: "The command `nodes list` shows the move's progress and what the move waits for."
-
-      - alert: UnderstudyControllerMissing
-        expr: max by (job) (understudy_metadata_leader) == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The metadata group of {{ $labels.job }} has no leader, so joins and moves wait."
-          description: "The command `status` names the nodes to start. See docs/operate/scaling.md."
 
       - alert: UnderstudyRequestsUnanswered
         expr: |
@@ -165,22 +149,6 @@ groups:
           summary: "{{ $labels.instance }} uses more than 80% of its file descriptors."
           description: "Raise the limit on open files, or close idle client connections."
 
-      - alert: UnderstudyClockOffset
-        expr: max by (job, node) (abs(understudy_clock_offset_seconds)) > 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The clock of {{ $labels.node }} is off by more than a second."
-          description: "Check the machine's time synchronization."
-
-      - alert: UnderstudyCertificateExpiring
-        expr: understudy_certificate_expiring == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The certificate of {{ $labels.instance }} expires soon."
-          description: "Renew the certificate. See docs/operate/security.md."
-
       - alert: UnderstudyFilesRejected
         expr: understudy_certificate_files_rejected == 1 or understudy_users_file_rejected == 1
         for: 5m
@@ -211,14 +179,6 @@ groups:
         annotations:
           summary: "Messages of {{ $labels.service }} have waited for more than five minutes."
           description: "The command `status` shows why the messages wait."
-
-      - alert: UnderstudyActiveNodeMissing
-        expr: sum by (job, group) (understudy_vip_active) == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "No node holds the virtual address of {{ $labels.group }}."
-          description: "The command `status` shows why the nodes are passive. See docs/patterns/active-passive.md."
 
       - alert: UnderstudySeveralActiveNodes
         expr: sum by (job, group) (understudy_vip_active) > 1
@@ -271,19 +231,3 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write the lease file of {{ $labels.group }}."
           description: "Free or repair the disk of the node's data directory."
-
-      - alert: UnderstudyNameWithoutBackends
-        expr: max by (job, name) (understudy_name_backends_alive) == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "All backends of {{ $labels.name }} are down."
-          description: "The command `status` shows why the checks fail. See docs/patterns/dns.md."
-
-      - alert: UnderstudyBackendDown
-        expr: min by (job, backend) (understudy_backend_alive) == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "The backend {{ $labels.backend }} is down."
-          description: "The command `status` shows why its check fails, and on which nodes."

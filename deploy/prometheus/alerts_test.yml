@@ -36,35 +36,29 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: 'understudy_node_alive{job="understudy",instance="a:8101",node="c"}'
-        values: 1x4 0x20
-      - series: 'understudy_node_alive{job="understudy",instance="b:8101",node="c"}'
+      - series: 'understudy_findings{job="understudy",instance="a:8101",code="no_quorum",level="unavailable"}'
+        values: 1x25
+      - series: 'understudy_findings{job="understudy",instance="b:8101",code="no_leader",level="unavailable"}'
+        values: 0x4 1 1 0x20
+      - series: 'understudy_findings{job="understudy",instance="b:8101",code="moves_paused",level="healthy"}'
         values: 1x25
     alert_rule_test:
-      - {eval_time: 6m, alertname: UnderstudyNodeUnreachable}
-      - eval_time: 8m
-        alertname: UnderstudyNodeUnreachable
+      - {eval_time: 4m, alertname: UnderstudyUnavailable}
+      - {eval_time: 4m, alertname: UnderstudyFinding}
+      - eval_time: 6m
+        alertname: UnderstudyUnavailable
         exp_alerts:
-          - exp_labels: {severity: warning, job: understudy, node: c}
+          - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
-              summary: "Other nodes receive no heartbeats from c."
-              description: "If the node is running, check the network between the nodes."
-
-  - interval: 1m
-    input_series:
-      - series: 'understudy_service_ready{job="understudy",instance="a:8101",service="kv"}'
-        values: 0x25
-      - series: 'understudy_service_ready{job="understudy",instance="b:8101",service="kv"}'
-        values: 1x4 0x20
-    alert_rule_test:
-      - {eval_time: 4m, alertname: UnderstudyServiceUnavailable}
-      - eval_time: 7m
-        alertname: UnderstudyServiceUnavailable
+              summary: "A service of understudy is unavailable."
+              description: "The command `status` names the cause and the next step."
+      - eval_time: 12m
+        alertname: UnderstudyFinding
         exp_alerts:
-          - exp_labels: {severity: critical, job: understudy, service: kv}
+          - exp_labels: {severity: warning, job: understudy, code: no_quorum}
             exp_annotations:
-              summary: "No node is ready to serve kv."
-              description: "The response of /readyz gives the reason. Usually a majority of the nodes is down."
+              summary: "understudy has the finding no_quorum."
+              description: "The command `status` names the nodes and the next step. See docs/reference/findings.md."
 
   - interval: 1m
     input_series:
@@ -278,34 +272,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - series: 'understudy_clock_offset_seconds{job="understudy",instance="a:8101",node="c"}'
-        values: 0.1x4 -3x20
-    alert_rule_test:
-      - {eval_time: 9m, alertname: UnderstudyClockOffset}
-      - eval_time: 11m
-        alertname: UnderstudyClockOffset
-        exp_alerts:
-          - exp_labels: {severity: warning, job: understudy, node: c}
-            exp_annotations:
-              summary: "The clock of c is off by more than a second."
-              description: "Check the machine's time synchronization."
-
-  - interval: 1m
-    input_series:
-      - series: 'understudy_certificate_expiring{job="understudy",instance="a:8101"}'
-        values: 0x4 1x20
-    alert_rule_test:
-      - {eval_time: 9m, alertname: UnderstudyCertificateExpiring}
-      - eval_time: 11m
-        alertname: UnderstudyCertificateExpiring
-        exp_alerts:
-          - exp_labels: {severity: warning, job: understudy, instance: "a:8101"}
-            exp_annotations:
-              summary: "The certificate of a:8101 expires soon."
-              description: "Renew the certificate. See docs/operate/security.md."
-
-  - interval: 1m
-    input_series:
       - series: 'understudy_certificate_files_rejected{job="understudy",instance="a:8101"}'
         values: 0x25
       - series: 'understudy_users_file_rejected{job="understudy",instance="a:8101"}'
@@ -365,22 +331,6 @@ tests:
   - interval: 1m
     input_series:
       - series: 'understudy_vip_active{job="understudy",instance="a:8101",group="web"}'
-        values: 1x4 0x20
-      - series: 'understudy_vip_active{job="understudy",instance="b:8101",group="web"}'
-        values: 0x25
-    alert_rule_test:
-      - {eval_time: 4m, alertname: UnderstudyActiveNodeMissing}
-      - eval_time: 7m
-        alertname: UnderstudyActiveNodeMissing
-        exp_alerts:
-          - exp_labels: {severity: critical, job: understudy, group: web}
-            exp_annotations:
-              summary: "No node holds the virtual address of web."
-              description: "The command `status` shows why the nodes are passive. See docs/patterns/active-passive.md."
-
-  - interval: 1m
-    input_series:
-      - series: 'understudy_vip_active{job="understudy",instance="a:8101",group="web"}'
         values: 1x25
       - series: 'understudy_vip_active{job="understudy",instance="b:8101",group="web"}'
         values: 0x4 1x20
@@ -393,37 +343,6 @@ tests:
             exp_annotations:
               summary: "Several nodes hold the virtual address of web."
               description: "Check the network between the nodes. See docs/patterns/active-passive.md."
-
-  - interval: 1m
-    input_series:
-      - series: 'understudy_oldest_move_version{job="understudy",instance="a:8101"}'
-        values: 0x70 5+1x70 90x70
-    alert_rule_test:
-      - {eval_time: 70m, alertname: UnderstudyMoveStuck}
-      - {eval_time: 140m, alertname: UnderstudyMoveStuck}
-      - eval_time: 205m
-        alertname: UnderstudyMoveStuck
-        exp_alerts:
-          - exp_labels: {severity: warning, job: understudy}
-            exp_annotations:
-              summary: "A move in understudy has been in the same step for an hour."
-              description: "The command `nodes list` shows the move's progress and what the move waits for."
-
-  - interval: 1m
-    input_series:
-      - series: 'understudy_metadata_leader{job="understudy",instance="a:8101"}'
-        values: 1x9 0x20
-      - series: 'understudy_metadata_leader{job="understudy",instance="b:8101"}'
-        values: 0x30
-    alert_rule_test:
-      - {eval_time: 9m, alertname: UnderstudyControllerMissing}
-      - eval_time: 16m
-        alertname: UnderstudyControllerMissing
-        exp_alerts:
-          - exp_labels: {severity: warning, job: understudy}
-            exp_annotations:
-              summary: "The metadata group of understudy has no leader, so joins and moves wait."
-              description: "The command `status` names the nodes to start. See docs/operate/scaling.md."
 
   # Node b's check fails while node c is still ready. Then node c dies.
   - interval: 1m
@@ -507,32 +426,3 @@ tests:
             exp_annotations:
               summary: "The hook active keeps failing on a:8101."
               description: "The command `status` shows the error, and the node's log has the hook's output."
-
-  # Node b takes the only backend for dead some minutes before node a does.
-  - interval: 1m
-    input_series:
-      - series: 'understudy_name_backends_alive{job="understudy",instance="a:8101",name="www.example.test"}'
-        values: 1x11 0x10
-      - series: 'understudy_name_backends_alive{job="understudy",instance="b:8101",name="www.example.test"}'
-        values: 1x4 0x20
-      - series: 'understudy_backend_alive{job="understudy",instance="a:8101",backend="web1"}'
-        values: 1x11 0x10
-      - series: 'understudy_backend_alive{job="understudy",instance="b:8101",backend="web1"}'
-        values: 1x4 0x20
-    alert_rule_test:
-      - {eval_time: 7m, alertname: UnderstudyBackendDown}
-      - {eval_time: 11m, alertname: UnderstudyNameWithoutBackends}
-      - eval_time: 11m
-        alertname: UnderstudyBackendDown
-        exp_alerts:
-          - exp_labels: {severity: warning, job: understudy, backend: web1}
-            exp_annotations:
-              summary: "The backend web1 is down."
-              description: "The command `status` shows why its check fails, and on which nodes."
-      - eval_time: 14m
-        alertname: UnderstudyNameWithoutBackends
-        exp_alerts:
-          - exp_labels: {severity: critical, job: understudy, name: www.example.test}
-            exp_annotations:
-              summary: "All backends of www.example.test are down."
-              description: "The command `status` shows why the checks fail. See docs/patterns/dns.md."

@@ -239,6 +239,8 @@ class cluster_renderer {
     return make_json<message::NodeList>([this](auto out) { write_membership(out); });
   }
 
+  std::vector<finding> findings() const { return findings_of(health_); }
+
  private:
   void write_membership(message::NodeList::Builder out) const {
     out.setCluster(snapshot_.cluster);
@@ -376,8 +378,9 @@ report_copies copy_reports(const cluster_snapshot& snapshot, bool validates) {
   return copies;
 }
 
-std::string render_snapshot(const cluster_snapshot& snapshot, document_form form,
-                            std::string (cluster_renderer::*render)() const) {
+template <class Result>
+Result render_snapshot(const cluster_snapshot& snapshot, document_form form,
+                       Result (cluster_renderer::*render)() const) {
   try {
     auto reports = copy_reports(snapshot, false);
     return (cluster_renderer{snapshot, reports, form}.*render)();
@@ -395,6 +398,10 @@ std::string cluster_json(const cluster_snapshot& snapshot, document_form form) {
 
 std::string node_list_json(const cluster_snapshot& snapshot) {
   return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::render_node_list);
+}
+
+std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
+  return render_snapshot(snapshot, document_form::for_reader, &cluster_renderer::findings);
 }
 
 }  // namespace understudy

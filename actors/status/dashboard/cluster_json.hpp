@@ -1,7 +1,10 @@
 #pragma once
 /// Renders the status document of a cluster (message::ClusterStatus). The module performs no I/O.
 
+#include "runtime/node/finding.hpp"
+
 #include <string>
+#include <vector>
 
 namespace understudy {
 
@@ -22,5 +25,8 @@ std::string cluster_json(const cluster_snapshot& snapshot, document_form form);
 
 /// Returns only the `membership` of the document, a message::NodeList.
 std::string node_list_json(const cluster_snapshot& snapshot);
+
+/// Returns only the `findings` of the document.
+std::vector<finding> cluster_findings(const cluster_snapshot& snapshot);
 
 }  // namespace understudy

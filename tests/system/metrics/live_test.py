@@ -141,10 +141,13 @@ def check_pattern(pattern):
         wait_for("a write without node c", lambda: a.send_commands("SET late x").count("+OK") == 2)
         wait_for("the lag of node c", lambda: any(
             sum(each.values("understudy_replication_lag_seconds", peer="c")) > 0 for each in (a, b)))
+        wait_for("the finding about node c", lambda: a.values("understudy_findings", code="node_unreachable", level="degraded") == [1])
+        expect(sum(a.values("understudy_findings", level="unavailable")), 0, "the outages")
         if pattern == "leader-leader":
             return  # A single node keeps serving.
         b.kill()
         wait_for("the service to be unready", lambda: a.values("understudy_service_ready") == [0])
+        wait_for("an outage", lambda: sum(a.values("understudy_findings", level="unavailable")))
         expect(a.send_commands("INCR n")[0], "-", "the reply without a majority")
         outcomes = wait_for("the count", lambda: [(key[1], n) for key, n in a.requests().items() if key[0] == "incr"])
         expect(outcomes in ([("unavailable", 1)], [("unknown", 1)]), True, f"{outcomes} is one unanswered request")
@@ -190,6 +193,7 @@ def check_guard():
 def check_balance():
     with cluster(BALANCE, f'[zone]\nname = "example.test"\n[[backend]]\nname = "web"\naddress = "127.0.0.1:{free_port()}"', "a") as (a,):
         wait_for("the dead backend", lambda: a.values("understudy_name_backends_alive", name="example.test") == [0])
+        wait_for("the finding", lambda: a.values("understudy_findings", code="name_down") == [1])
         a.expect_requests({})
 
 

@@ -2,6 +2,7 @@
 
 #include "actors/active_passive/address_fitness.hpp"
 #include "actors/active_passive/role_supervisor.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -70,9 +71,6 @@ class leader_watcher final : public node_actor {
 
  private:
   static constexpr int first_hold_timeouts = 10;
-  static constexpr auto repair_advice =
-      "repair the node or its interface; after a failure to add the address, also restart the node";
-
   /// Follows the hold-down times and the reports of the other nodes.
   void tick() {
     update();
@@ -135,20 +133,20 @@ class leader_watcher final : public node_actor {
                 : subject + " stands in for " + node().name_of(leader_.leader)};
   }
 
-  /// Returns why the node `id` could not take `address`, or an empty string if it could.
-  std::string problem_of(node_id id, const std::string& address) const {
+  /// Returns why the node `id` could not take the address, or an empty string if it could.
+  std::string problem_of(node_id id) const {
     const auto& name = node().name_of(id);
     if (!node().links->is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
     if (fitness < address_fitness::doubtful) return {};
     return fitness == address_fitness::unfit
-               ? fmt::format("{} cannot hold {}: {}", name, address, reason)
-               : fmt::format("{} failed to add {} last time: {}", name, address, reason);
+               ? fmt::format("{} cannot hold it: {}", name, reason)
+               : fmt::format("{} failed to add it last time: {}", name, reason);
   }
 
   /// Reports that the other replicas could elect no leader, or grant no lease, if `holder` failed.
   /// That is only a warning for a service with two replicas, which can never do better.
-  std::optional<notice> find_missing_majority(node_id holder) const {
+  std::optional<finding> find_missing_majority(node_id holder) const {
     const auto cluster = node().view();
     const auto* row = cluster->find_assignment(service_, 0);
     if (row == nullptr || !(uses_lease_ || has_single_leader())) return std::nullopt;
@@ -157,37 +155,38 @@ class leader_watcher final : public node_actor {
       return each != holder && node().links->is_running(each);
     });
     if (2 * left > count) return std::nullopt;
-    return notice{fmt::format("{} of {} replicas would be no majority", left, count),
-                  count < 3 ? "run three replicas, one of which may be a witness"
-                            : "start the unreachable nodes, or repair the network",
-                  /*is_warning=*/count < 3};
+    return finding{count < 3 ? finding_code::two_replicas : finding_code::no_standby_majority,
+                   {node().name},
+                   {service_, std::to_string(left), std::to_string(count)}};
   }
 
   /// Returns why none of the `standbys` could take over from this node, or nullopt if one could.
-  std::optional<notice> find_missing_standby(const std::vector<node_id>& standbys) const {
+  std::optional<finding> find_missing_standby(const std::vector<node_id>& standbys) const {
     std::vector<std::string> problems;
     for (const auto each : standbys)
-      if (auto problem = problem_of(each, "it"); !problem.empty())
-        problems.push_back(std::move(problem));
+      if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
     if (problems.size() < standbys.size()) return find_missing_majority(node().id);
-    return notice{fmt::format("{}", fmt::join(problems, "; ")), repair_advice};
+    return finding{finding_code::no_standby,
+                   {node().name},
+                   {service_, fmt::format("{}", fmt::join(problems, "; "))}};
   }
 
   /// Each node reports its own problem, and the holder reports that it has no standby.
   void report(std::vector<node_id> holders, node_id chosen) const {
     const bool may_hold = std::erase(holders, node().id) > 0;
-    const bool is_fit = report_of(node().id).fitness < address_fitness::doubtful;
+    const auto [fitness, reason] = report_of(node().id);
+    const bool is_fit = fitness < address_fitness::doubtful;
     const bool is_active = role_.new_role == role::active;
     publish_standby(may_hold && is_fit && !is_active && !find_missing_majority(chosen),
                     holders.size() + may_hold);
-    const auto address = "the address of " + service_;
-    std::vector<notice> notices;
+    std::vector<finding> notices;
     if (may_hold && !is_fit)
-      notices.push_back({problem_of(node().id, address), repair_advice, /*is_warning=*/true});
-    if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt) {
-      found->reason = "no standby could take over " + address + ", because " + found->reason;
+      notices.push_back({fitness == address_fitness::unfit ? finding_code::address_unfit
+                                                           : finding_code::address_failed_before,
+                         {node().name},
+                         {service_, reason}});
+    if (auto found = is_active && !holders.empty() ? find_missing_standby(holders) : std::nullopt)
       notices.push_back(std::move(*found));
-    }
     node().notices->replace(group_, std::move(notices));
   }
 

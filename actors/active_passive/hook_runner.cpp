@@ -6,6 +6,7 @@
 #include "actors/client/service_client.hpp"
 #include "actors/health/health_checker.hpp"
 #include "runtime/metrics.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/node/notice_board.hpp"
 
 #include <caf/actor_system.hpp>
@@ -72,27 +73,29 @@ class hook_runner final : public node_actor {
     if (is_stopping()) return;
     guard_.executor->find_program(kind, handle(), [this, kind](const std::string& error) {
       after(program_search_interval, [this, kind] { watch_program(kind); });
-      const auto text = error.empty() ? ""
-                                      : "the hook " + to_string(kind) + " cannot run on " +
-                                            node().name + ": " + error;
-      if (std::exchange(program_errors_[kind], text) == text) return;
-      if (!text.empty()) node().ports.log->write(severity::event, group_name_ + ": " + text);
+      if (std::exchange(program_errors_[kind], error) == error) return;
+      if (!error.empty())
+        node().ports.log->write(severity::event, group_name_ + ": " + missing_program(kind).reason);
       publish();
     });
   }
 
+  finding missing_program(hook_kind kind) const {
+    return {finding_code::hook_missing, {node().name}, {to_string(kind), program_errors_.at(kind)}};
+  }
+
   /// Tells the group whether a takeover would lack a program, and returns a warning for each hook
   /// that lacks one.
-  std::vector<notice> report_programs() {
-    constexpr auto next_step =
-        "install the program and make it executable, or correct the table [hook]";
-    std::vector<notice> notices;
+  std::vector<finding> report_programs() {
+    std::vector<finding> notices;
     obstacle found;
     for (const auto& [kind, error] : program_errors_) {
       if (error.empty()) continue;
-      notices.push_back({error, next_step, /*is_warning=*/true});
-      if (kind == hook_kind::active) found = {obstacle_kind::address, error, next_step};
-      if (kind == hook_kind::fence) found = {obstacle_kind::fence, error, next_step};
+      const auto& missing = notices.emplace_back(missing_program(kind));
+      if (kind == hook_kind::active)
+        found = {obstacle_kind::address, missing.reason, missing.next_step};
+      if (kind == hook_kind::fence)
+        found = {obstacle_kind::fence, missing.reason, missing.next_step};
     }
     tell_group(hook_obstacle_changed{std::move(found)});
     return notices;
@@ -198,18 +201,20 @@ class hook_runner final : public node_actor {
                    : 0);
     }
     if (!wanted) return;
-    const auto hook = "the hook " + to_string(wanted->kind);
-    const auto text = is_failing ? hook + " fails on " + node().name + ": " + schedule_.last_error()
-                                 : hook + " has not ended yet";
     auto notices = report_programs();
-    if (is_failing)
+    auto text = "the hook " + to_string(wanted->kind) + " has not ended yet";
+    if (is_failing) {
+      notices.push_back({finding_code::hook_failing,
+                         {node().name},
+                         {to_string(wanted->kind), schedule_.last_error()}});
+      text = notices.back().reason;
+    }
+    const bool wants_active = wanted->kind == hook_kind::active;
+    if (!lasting_error_.empty() && !(is_failing && wants_active))
       notices.push_back(
-          {text, "repair the hook, which is retried; its output is in the log of " + node().name});
-    if (!lasting_error_.empty() && !(is_failing && wanted->kind == hook_kind::active))
-      notices.push_back({"the hook active kept failing when " + node().name +
-                             " was last active: " + lasting_error_,
-                         "repair the hook; `guard handover` tries it again",
-                         /*is_warning=*/wanted->kind != hook_kind::active});
+          {wants_active ? finding_code::hook_unconfirmed : finding_code::hook_failed_before,
+           {node().name},
+           {lasting_error_}});
     node().notices->replace(name(), std::move(notices));
     if (!guard_.hooks.contains(hook_kind::active)) return;
     tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});

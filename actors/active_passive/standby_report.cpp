@@ -1,6 +1,7 @@
 #include "actors/active_passive/standby_report.hpp"
 
 #include "runtime/metrics.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/node/notice_board.hpp"
 
 #include <utility>
@@ -74,11 +75,10 @@ void standby_report::set_disk_error(const std::string& error) {
   }
   if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
   // Without a lease, the file only keeps the epoch and the maintenance mode across a restart.
-  node_->notices->replace(
-      disk_notice_source(*group_),
-      {{.reason = node_->name + " cannot write the lease file of " + group_->name + ": " + error,
-        .next_step = "free some space on " + node_->name + ", or repair its data directory",
-        .is_warning = group_->safety == safety::heartbeat}});
+  const auto code = group_->safety == safety::heartbeat ? finding_code::maintenance_not_stored
+                                                        : finding_code::lease_file_failing;
+  node_->notices->replace(disk_notice_source(*group_),
+                          {{code, {node_->name}, {group_->name, error}}});
 }
 
 void standby_report::compare_timing(node_id peer, const peer_timing& advertised) {
@@ -86,18 +86,15 @@ void standby_report::compare_timing(node_id peer, const peer_timing& advertised)
   const auto current = differing_key(*group_, advertised);
   if (std::exchange(differing_keys_[peer], current) == current) return;
   const auto describe = [this](node_id other, std::string_view key) {
-    return "the files of " + node_->name + " and " + node_->name_of(other) + " differ in " +
-           std::string{key};
+    return finding{key == safety_key ? finding_code::safety_differs : finding_code::timing_differs,
+                   {node_->name},
+                   {node_->name_of(other), std::string{key}}};
   };
-  if (!current.empty()) log_event(describe(peer, current));
-  std::vector<notice> notices;
+  if (!current.empty()) log_event(describe(peer, current).reason);
+  std::vector<finding> notices;
   // Both nodes of a pair see the difference, and the verdict should name it once.
   for (const auto& [id, key] : differing_keys_)
-    if (!key.empty() && node_->name < node_->name_of(id))
-      notices.push_back(
-          {.reason = describe(id, key),
-           .next_step = "give all nodes the same file, and restart those that still use another",
-           .is_warning = key != safety_key});
+    if (!key.empty() && node_->name < node_->name_of(id)) notices.push_back(describe(id, key));
   node_->notices->replace(timing_notice_source(*group_), std::move(notices));
 }
 

@@ -11,6 +11,7 @@
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/failure_domains.hpp"
+#include "runtime/node/finding_code.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -42,7 +43,7 @@ capnp::Data::Reader as_capnp_data(std::string_view bytes) {
 
 /// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
 /// node of the view is unreachable then, so the verdict would have nothing to complain of.
-void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices) {
+void add_missing_replicas(const cluster_view& view, std::vector<finding>& notices) {
   const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
   for (const auto& [name, group] : view.placements) {
     const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
@@ -53,25 +54,23 @@ void add_missing_replicas(const cluster_view& view, std::vector<notice>& notices
     if (group.kind != group_kind::lease && !view.is_dropped(name) &&
         std::ranges::any_of(group.partitions, is_short))
       notices.push_back(
-          {name + " has partitions with fewer than " + std::to_string(group.replication_factor) +
-               " replicas",
-           "if too few nodes remain, add one with run --join; otherwise wait for the rebuild"});
+          {finding_code::replicas_missing, {}, {name, std::to_string(group.replication_factor)}});
   }
 }
 
 /// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
 /// over, but a recovery may since have removed them.
-void add_blocked_departure(const cluster_view& view, std::vector<notice>& notices) {
+void add_blocked_departure(const cluster_view& view, std::vector<finding>& notices) {
   const auto node = std::ranges::find_if(
       view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
   if (node == view.nodes.end()) return;
   if (const auto problem = successor_problem(view))
-    notices.push_back({node->name + " cannot leave: " + problem->cause,
-                       problem->next_step + ", or run nodes undrain " + node->name});
+    notices.push_back(
+        {finding_code::departure_blocked, {node->name}, {problem->cause, problem->next_step}});
 }
 
 /// Warns of a service that would lose its majority with one of the cluster's zones.
-void add_zone_with_majority(const cluster_view& view, std::vector<notice>& notices) {
+void add_zone_with_majority(const cluster_view& view, std::vector<finding>& notices) {
   if (count_failure_domains(view.nodes).zones < 2) return;
   for (const auto& [name, group] : view.placements) {
     if (name == metadata_group_name || view.is_dropped(name)) continue;
@@ -82,12 +81,12 @@ void add_zone_with_majority(const cluster_view& view, std::vector<notice>& notic
         if (const auto* node = view.find(each)) ++counts[node->zone];
       for (const auto& [zone, count] : counts)
         if (count > 1 && 2 * count >= row.replicas.size())
-          return notices.push_back(
-              {(zone.empty() ? "the nodes without a zone hold "
-                             : "zone " + std::string{zone} + " holds ") +
-                   (2 * count > row.replicas.size() ? "a majority" : "half") +
-                   " of the replicas of " + name,
-               "spread the nodes evenly over three zones, so that one zone can fail", true});
+          return notices.push_back({finding_code::zone_imbalance,
+                                    {},
+                                    {(zone.empty() ? "the nodes without a zone hold "
+                                                   : "zone " + std::string{zone} + " holds ") +
+                                         (2 * count > row.replicas.size() ? "a majority" : "half"),
+                                     name}});
     }
   }
 }
@@ -366,24 +365,20 @@ class controller final : public node_actor {
   }
 
   void publish_notices(const plan& planned, const std::vector<stuck_move>& stuck) {
-    std::vector<notice> notices;
+    std::vector<finding> notices;
     pause_reason_ = planned.pause_reason;
     if (!planned.shortage.empty()) {
-      notices.push_back(
-          {"replicas cannot be rebuilt or moved: " + planned.shortage, more_room_advice});
+      notices.push_back({finding_code::no_room, {}, {planned.shortage, more_room_advice}});
       if (pause_reason_.empty()) pause_reason_ = planned.shortage + "; " + more_room_advice;
     }
     for (std::size_t i = 0; i < std::min(stuck.size(), noticed_moves_max); ++i)
-      notices.push_back(
-          {stuck[i].description, "remove the cause, or give up the moves with nodes cancel"});
+      notices.push_back({finding_code::move_stuck, {}, {stuck[i].description}});
     add_missing_replicas(state_->view, notices);
     add_blocked_departure(state_->view, notices);
     add_zone_with_majority(state_->view, notices);
-    if (state_->view.are_moves_paused)
-      notices.push_back(
-          {"all moves are paused, so no replica is rebuilt", "run nodes resume", true});
+    if (state_->view.are_moves_paused) notices.emplace_back(finding_code::moves_paused);
     if (!loss_warning_.empty() && planned.shortage.empty())
-      notices.push_back({loss_warning_, more_room_advice, true});
+      notices.push_back({finding_code::no_spare_room, {}, {loss_warning_, more_room_advice}});
     node().notices->replace(name(), std::move(notices));
   }
 

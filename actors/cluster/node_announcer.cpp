@@ -12,6 +12,7 @@
 #include "runtime/net/tls/certificate_store.hpp"
 #include "runtime/node/audit.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/finding_code.hpp"
 
 #include <caf/actor_system.hpp>
 #include <fmt/format.h>
@@ -228,10 +229,9 @@ class node_announcer final : public node_actor {
     };
     send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
       if (reply || reply.error().code == errc::conflict) return;
-      const auto problem = "cannot add its new services to the cluster: " + reply.error().text;
-      report(problem);
-      node().notices->replace(
-          name(), {{node().name + " " + problem, "the services then start by themselves"}});
+      const finding problem{finding_code::services_not_added, {node().name}, {reply.error().text}};
+      node().ports.log->write(severity::event, problem.reason);
+      node().notices->replace(name(), {problem});
     });
   }
 

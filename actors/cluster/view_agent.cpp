@@ -15,6 +15,7 @@
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/service/partition.hpp"
 #include "runtime/supervision/supervisor.hpp"
@@ -203,10 +204,7 @@ class view_agent final : public node_actor {
       if (failed->version == received_version_) store(failed);
     });
     node().ports.log->write(severity::warning, "view_not_stored", {{"reason", error.text}});
-    node().notices->replace(
-        name(),
-        {{node().name + " cannot store the cluster view, so its moves wait: " + error.text,
-          "free some space on the disk of " + node().name + ", or stop the node and remove it"}});
+    node().notices->replace(name(), {{finding_code::view_not_stored, {node().name}, {error.text}}});
     if (!controller_) return;
     // A controller with an old view does not hear the nodes that have joined since.
     const auto members = node().view()->replicas_of(metadata_group_name, 0);

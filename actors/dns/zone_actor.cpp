@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "runtime/cluster/node_contact.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
@@ -86,10 +87,7 @@ zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_s
   }
   startup_deadline_ = now() + longest + node().timing.heartbeat;
   serial_ = load_serial(*node().ports.disk);
-  node().notices->replace(
-      name(), {{.reason = node().name + " answers SERVFAIL until its first checks have completed",
-                .next_step = "wait for the timeout of the checks",
-                .makes_unready = true}});
+  node().notices->replace(name(), {{finding_code::checks_pending, {node().name}}});
   register_as(zone_actor_key());
 }
 

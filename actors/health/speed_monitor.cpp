@@ -1,5 +1,7 @@
 #include "actors/health/speed_monitor.hpp"
 
+#include "runtime/node/finding_code.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -22,9 +24,13 @@ std::uint32_t saturated_micros(duration time) {
   return wrapped_micros(std::min<duration>(time, 1h));
 }
 
+std::string whole_millis(duration time) {
+  return std::to_string(time / 1ms);
+}
+
 /// Dividing by `1.0ms` would give a long double, which fmt 9 does not round if it is small.
-double in_millis(duration time) {
-  return std::chrono::duration<double, std::milli>{time}.count();
+std::string rounded_millis(duration time) {
+  return fmt::format("{:.1f}", std::chrono::duration<double, std::milli>{time}.count());
 }
 
 /// An election needs a round trip and a sync within the election timeout.
@@ -32,17 +38,15 @@ bool fits_round_trip(const timing& timeouts, duration round_trip) {
   return 2 * round_trip <= timeouts.election_timeout_min;
 }
 
-notice profile_notice(const node_context& node, node_id other, time_range round_trip) {
-  std::string advice = "raise election_timeout_min_ms to four round trips";
+finding profile_notice(const node_context& node, node_id other, duration round_trip) {
+  std::string profile;
   for (const auto* name : {"wan", "lan"})
-    if (fits_round_trip(*timing::profile(name), round_trip.high))
-      advice = fmt::format("set profile = \"{}\", without a shorter election_timeout_min_ms", name);
-  return {
-      fmt::format("the profile does not fit the network: the round trip from {} to {} takes {} ms, "
-                  "and the election timeout is {} ms",
-                  node.name, node.name_of(other), round_trip.high / 1ms,
-                  node.timing.election_timeout_min.count()),
-      advice, /*is_warning=*/round_trip.high < node.timing.election_timeout_min};
+    if (fits_round_trip(*timing::profile(name), round_trip)) profile = name;
+  const auto timeout = node.timing.election_timeout_min;
+  return {round_trip < timeout ? finding_code::profile_tight : finding_code::profile_too_fast,
+          {node.name},
+          {node.name_of(other), whole_millis(round_trip), whole_millis(timeout), profile,
+           profile.empty() ? whole_millis(4 * round_trip) : ""}};
 }
 
 }  // namespace
@@ -165,14 +169,13 @@ void speed_monitor::report_busy_disks() {
 }
 
 /// Each node reports its own disk and its worst links.
-std::vector<notice> speed_monitor::notices() const {
+std::vector<finding> speed_monitor::notices() const {
   const auto& majority = judge_.majority();
-  std::vector<notice> found;
+  std::vector<finding> found;
   if (has_slower_disk(own_, majority))
-    found.push_back(
-        {fmt::format("the disk of {} is slow: a sync takes {} ms, and {:.1f} ms on most nodes",
-                     node_.name, own_.sync.high / 1ms, in_millis(majority.sync.high)),
-         "check or replace the disk of " + node_.name});
+    found.push_back({finding_code::disk_slow,
+                     {node_.name},
+                     {whole_millis(own_.sync.high), rounded_millis(majority.sync.high)}});
   std::pair<node_id, node_times> lossiest, longest;
   for (const auto& [id, other] : peers_) {
     if (!node_.links->is_running(id)) continue;
@@ -182,21 +185,17 @@ std::vector<notice> speed_monitor::notices() const {
     if (link.round_trip.low > longest.second.round_trip.low) longest = {id, link};
   }
   if (const auto& [id, link] = lossiest; !id.is_none())
-    found.push_back(
-        {fmt::format("the link from {} to {} loses or delays packets: many round trips take {} ms "
-                     "instead of {:.1f} ms",
-                     node_.name, node_.name_of(id), (link.round_trip.high + link.jitter.high) / 1ms,
-                     in_millis(link.round_trip.high)),
-         "check the network between " + node_.name + " and " + node_.name_of(id)});
+    found.push_back({finding_code::link_lossy,
+                     {node_.name},
+                     {node_.name_of(id), whole_millis(link.round_trip.high + link.jitter.high),
+                      rounded_millis(link.round_trip.high)}});
   if (has_longer_links(own_, majority))
     found.push_back(
-        {fmt::format("the links of {} are slow: a round trip to a majority takes {} ms, and {:.1f} "
-                     "ms from most nodes",
-                     node_.name, own_.round_trip.high / 1ms, in_millis(majority.round_trip.high)),
-         "check the network, unless " + node_.name + " is in a distant region",
-         /*is_warning=*/true});
+        {finding_code::links_slow,
+         {node_.name},
+         {whole_millis(own_.round_trip.high), rounded_millis(majority.round_trip.high)}});
   if (!fits_round_trip(node_.timing, longest.second.round_trip.low))
-    found.push_back(profile_notice(node_, longest.first, longest.second.round_trip));
+    found.push_back(profile_notice(node_, longest.first, longest.second.round_trip.high));
   return found;
 }
 

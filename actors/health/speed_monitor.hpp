@@ -44,7 +44,7 @@ class speed_monitor {
   duration own_delay() const;
   bool evaluate();
   void report_busy_disks();
-  std::vector<notice> notices() const;
+  std::vector<finding> notices() const;
 
   const node_context& node_;
   speed_judge judge_;

@@ -4,6 +4,7 @@
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/node/last_copy.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "runtime/storage/redo/redo_log.hpp"
@@ -172,13 +173,10 @@ class data_directory_monitor final : public node_actor {
         last_copies_.erase(directory);
       else
         last_copies_[directory] = patterns;
-    std::vector<notice> notices;
+    std::vector<finding> notices;
     for (const auto& each : last_copies_)
       for (const auto& pattern : each.second)
-        notices.push_back(
-            {node().name + " has set aside the last copy of committed writes in " + pattern,
-             "restore or delete these directories; see \"The last copy\" in "
-             "docs/operate/recovery.md"});
+        notices.push_back({finding_code::last_copy, {node().name}, {pattern}});
     node().notices->replace("last copies", std::move(notices));
   }
 

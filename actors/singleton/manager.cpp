@@ -8,6 +8,7 @@
 #include "actors/singleton/keys.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/application_observer.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/printable.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/supervision/restart_report.hpp"
@@ -48,12 +49,10 @@ std::string warning_source(const std::string& singleton) {
 void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
   if (!is_preferred(node)) return;
   node.notices->replace(warning_source(next.child),
-                        {{.reason = next.child + " has failed on its preferred node " + node.name +
-                                    ": " + cut_rejection_text(printable(next.reason)),
-                          .next_step = "remove the cause; each further attempt on " + node.name +
-                                       " ends the instance that runs on another node",
-                          .is_warning = true,
-                          .expires_at = node.ports.clock->now() + std::chrono::minutes{6}}});
+                        {{finding_code::singleton_failed,
+                          {node.name},
+                          {next.child, cut_rejection_text(printable(next.reason))}}},
+                        node.ports.clock->now() + std::chrono::minutes{6});
 }
 
 void run_completion(const manager::completion& to, const status& result) {

@@ -1,5 +1,7 @@
 #include "actors/status/backend_findings.hpp"
 
+#include "runtime/node/finding_code.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -71,22 +73,15 @@ finding name_finding(const std::string& name, const served_name& state) {
   auto down = fmt::format("{} {} down", short_list(state.down), is_one ? "is" : "are");
   if (!state.cause.empty())
     down += is_one ? ": " + state.cause : fmt::format("; {}: {}", state.down.front(), state.cause);
-  const auto repair =
-      fmt::format("start or repair {}, or correct the check", short_list(state.down));
   if (state.failing_servers.empty())
-    return {health_level::degraded,
-            fmt::format("{} has {} of {} backends left, because {}", name,
-                        state.backends.size() - state.down.size(), state.backends.size(), down),
-            repair};
+    return {finding_code::backend_down,
+            {},
+            {name, std::to_string(state.backends.size() - state.down.size()),
+             std::to_string(state.backends.size()), down, short_list(state.down)}};
   const auto* answer = state.fails_open ? "only dead backends" : "SERVFAIL";
   if (state.failing_servers.size() == state.servers)
-    return {health_level::unavailable,
-            fmt::format("queries for {} get {}, because {}", name, answer, down), repair};
-  const auto servers = short_list(state.failing_servers);
-  return {health_level::degraded,
-          fmt::format("the name servers disagree: queries for {} get {} from {}, for which {}",
-                      name, answer, servers, down),
-          "check the network from " + servers + " to the backends and to the other nodes"};
+    return {finding_code::name_down, {}, {name, answer, down, short_list(state.down)}};
+  return {finding_code::name_servers_disagree, state.failing_servers, {name, answer, down}};
 }
 
 /// Adds one warning for each node whose failed checks the other nodes outvote.
@@ -100,25 +95,22 @@ void add_outvoted_checks(const cluster_health& health, std::vector<finding>& fou
       backends.push_back(each.getName());
     }
     if (!backends.empty())
-      found.push_back({health_level::healthy,
-                       fmt::format("the check of {} passes on other nodes, but fails on {}: {}",
-                                   short_list(backends), node.name, cause),
-                       "check the network from " + node.name + " to the backends"});
+      found.push_back({finding_code::check_outvoted, {node.name}, {short_list(backends), cause}});
   }
 }
 
 }  // namespace
 
-std::vector<finding> backend_findings(const cluster_health& health, health_level level) {
+std::vector<finding> backend_findings(const cluster_health& health) {
   std::vector<finding> found;
-  if (level == health_level::healthy)
-    add_outvoted_checks(health, found);
-  else
-    for (const auto& [name, state] : served_names(health))
-      if (!state.down.empty()) found.push_back(name_finding(name, state));
-  std::erase_if(found, [level](const finding& each) { return each.level != level; });
-  found.resize(std::min(found.size(), backend_findings_max));
-  return found;
+  for (const auto& [name, state] : served_names(health))
+    if (!state.down.empty()) found.push_back(name_finding(name, state));
+  add_outvoted_checks(health, found);
+  std::map<finding_code, std::size_t> counts;
+  std::vector<finding> listed;
+  for (auto& each : rank_and_merge(std::move(found)))
+    if (++counts[each.code] <= backend_findings_max) listed.push_back(std::move(each));
+  return listed;
 }
 
 }  // namespace understudy

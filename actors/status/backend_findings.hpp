@@ -12,7 +12,8 @@
 
 namespace understudy {
 
-/// Returns the first few findings of `level` about the backends that the nodes of `health` report.
-std::vector<finding> backend_findings(const cluster_health& health, health_level level);
+/// Returns the first few findings of each code about the backends that the nodes of `health`
+/// report.
+std::vector<finding> backend_findings(const cluster_health& health);
 
 }  // namespace understudy

@@ -37,6 +37,8 @@ constexpr finding_kind finding_table[] = {
     {ROW(no_lease_quorum), unavailable,
      "no node {0}, because {node|nodes} {nodes} {is|are} unreachable",
      "start {1}, or repair the network<; if a majority is lost for good, use {2}>"},
+    {ROW(name_down), unavailable, "queries for {0} get {1}, because {2}",
+     "start or repair {3}, or correct the check"},
 
     // Disks.
     {ROW(disk_stalled), degraded, "the disk of {nodes} has been stalled for {0} ms",
@@ -44,6 +46,11 @@ constexpr finding_kind finding_table[] = {
     {ROW(disk_full), degraded,
      "the {disk|disks} of {nodes} {is|are} full, and the {node rejects|nodes reject} writes",
      "free some space, delete records, or add nodes"},
+    {ROW(disk_slow), degraded,
+     "the disk of {nodes} is slow: a sync takes {0} ms, and {1} ms on most nodes",
+     "check or replace the disk of {nodes}"},
+    {ROW(lease_file_failing), degraded, "{nodes} cannot write the lease file of {0}: {1}",
+     "free some space on {nodes}, or repair its data directory"},
     {ROW(view_not_stored), degraded,
      "{nodes} cannot store the cluster view, so {its|their} moves wait: {0}",
      "free some space on the disk of {nodes}, or stop the node and remove it"},
@@ -71,10 +78,26 @@ constexpr finding_kind finding_table[] = {
     {ROW(too_many_files), degraded,
      "{nodes} {has|have} too many open files, and {rejects|reject} connections",
      "close idle clients, or raise the limit on open files"},
+    {ROW(actor_failing), degraded, "{0} on {nodes} keeps failing: {1}",
+     "remove the cause; the actor is started again until it works"},
+    {ROW(hook_failing), degraded, "the hook {0} fails on {nodes}: {1}",
+     "repair the hook, which is retried; its output is in the log of {nodes}"},
+    {ROW(hook_unconfirmed), degraded,
+     "the hook active kept failing when {nodes} was last active: {0}",
+     "repair the hook; `guard handover` tries it again"},
 
     // Links.
     {ROW(link_cut), degraded, "{nodes} {receives|receive} no heartbeats from {0}",
      "check the network from {0} to {nodes}"},
+    {ROW(link_lossy), degraded,
+     "the link from {nodes} to {0} loses or delays packets: many round trips take {1} ms instead "
+     "of {2} ms",
+     "check the network between {nodes} and {0}"},
+    {ROW(profile_too_fast), degraded,
+     "the profile does not fit the network: the round trip from {nodes} to {0} takes {1} ms, and "
+     "the election timeout is {2} ms",
+     "<set profile = \"{3}\", without a shorter election_timeout_min_ms><raise "
+     "election_timeout_min_ms to four round trips ({4} ms)>"},
     {ROW(node_silent), degraded,
      "{node|nodes} {nodes} {sends|send} heartbeats, but {does|do} not report {its|their} status",
      "check the load of {nodes} and the network to {nodes}"},
@@ -99,6 +122,19 @@ constexpr finding_kind finding_table[] = {
     {ROW(split_brain), degraded, "{0} is active on {nodes} at once",
      "repair the network between these nodes"},
     {ROW(no_takeover), degraded, "no node could take over {0} from {nodes}: {1}", "{2}"},
+    {ROW(no_standby), degraded, "no standby could take over the address of {0}, because {1}",
+     "repair the node or its interface; after a failure to add the address, also restart the node"},
+    {ROW(no_standby_majority), degraded,
+     "no standby could take over the address of {0}, because {1} of {2} replicas would be no "
+     "majority",
+     "start the unreachable nodes, or repair the network"},
+    {ROW(safety_differs), degraded, "the files of {nodes} and {0} differ in {1}",
+     "give all nodes the same file, and restart those that still use another"},
+    {ROW(name_servers_disagree), degraded,
+     "the name servers disagree: queries for {0} get {1} from {nodes}, for which {2}",
+     "check the network from {nodes} to the backends and to the other nodes"},
+    {ROW(backend_down), degraded, "{0} has {1} of {2} backends left, because {3}",
+     "start or repair {4}, or correct the check"},
     {ROW(checks_pending), degraded,
      "{nodes} {answers|answer} SERVFAIL until {its|their} first checks have completed",
      "wait for the timeout of the checks", /*makes_unready=*/true},
@@ -143,6 +179,35 @@ constexpr finding_kind finding_table[] = {
 
     // The verdict about a healthy cluster, and the warnings.
     {ROW(ok), healthy, "{0} up, and every service is available<; {1} moving>", ""},
+    {ROW(links_slow), healthy,
+     "the links of {nodes} are slow: a round trip to a majority takes {0} ms, and {1} ms from most "
+     "nodes",
+     "check the network, unless {nodes} is in a distant region"},
+    {ROW(profile_tight), healthy,
+     "the profile does not fit the network: the round trip from {nodes} to {0} takes {1} ms, and "
+     "the election timeout is {2} ms",
+     "<set profile = \"{3}\", without a shorter election_timeout_min_ms><raise "
+     "election_timeout_min_ms to four round trips ({4} ms)>"},
+    {ROW(maintenance_not_stored), healthy, "{nodes} cannot write the lease file of {0}: {1}",
+     "free some space on {nodes}, or repair its data directory"},
+    {ROW(timing_differs), healthy, "the files of {nodes} and {0} differ in {1}",
+     "give all nodes the same file, and restart those that still use another"},
+    {ROW(hook_missing), healthy, "the hook {0} cannot run on {nodes}: {1}",
+     "install the program and make it executable, or correct the table [hook]"},
+    {ROW(hook_failed_before), healthy,
+     "the hook active kept failing when {nodes} was last active: {0}",
+     "repair the hook; `guard handover` tries it again"},
+    {ROW(address_unfit), healthy, "{nodes} cannot hold the address of {0}: {1}",
+     "repair the node or its interface; after a failure to add the address, also restart the node"},
+    {ROW(address_failed_before), healthy, "{nodes} failed to add the address of {0} last time: {1}",
+     "repair the node or its interface; after a failure to add the address, also restart the node"},
+    {ROW(two_replicas), healthy,
+     "no standby could take over the address of {0}, because {1} of {2} replicas would be no "
+     "majority",
+     "run three replicas, one of which may be a witness"},
+    {ROW(check_outvoted), healthy,
+     "the check of {0} passes on other nodes, but fails on {nodes}: {1}",
+     "check the network from {nodes} to the backends"},
     {ROW(singleton_failed), healthy, "{0} has failed on its preferred node {nodes}: {1}",
      "remove the cause; each further attempt on {nodes} ends the instance that runs on another "
      "node"},

@@ -15,10 +15,13 @@ enum class finding_code : unsigned char {
   quorum_lost,
   no_quorum,
   no_lease_quorum,
+  name_down,
 
   // Disks.
   disk_stalled,
   disk_full,
+  disk_slow,
+  lease_file_failing,
   view_not_stored,
   last_copy,
 
@@ -28,9 +31,14 @@ enum class finding_code : unsigned char {
   foreign_node,
   memory_full,
   too_many_files,
+  actor_failing,
+  hook_failing,
+  hook_unconfirmed,
 
   // Links.
   link_cut,
+  link_lossy,
+  profile_too_fast,
   node_silent,
   dial_failed,
 
@@ -44,6 +52,11 @@ enum class finding_code : unsigned char {
   // Other problems.
   split_brain,
   no_takeover,
+  no_standby,
+  no_standby_majority,
+  safety_differs,
+  name_servers_disagree,
+  backend_down,
   checks_pending,
   step_missing,
   handler_missing,
@@ -65,6 +78,16 @@ enum class finding_code : unsigned char {
 
   // The verdict about a healthy cluster, and the warnings.
   ok,
+  links_slow,
+  profile_tight,
+  maintenance_not_stored,
+  timing_differs,
+  hook_missing,
+  hook_failed_before,
+  address_unfit,
+  address_failed_before,
+  two_replicas,
+  check_outvoted,
   singleton_failed,
   zone_imbalance,
   moves_paused,

@@ -1,5 +1,6 @@
 #include "runtime/supervision/restart_report.hpp"
 
+#include "runtime/node/finding_code.hpp"
 #include "runtime/printable.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -23,12 +24,11 @@ void log_restart(const node_context& node, const planned_restart& next) {
 
 void report_crash_loop(const node_context& node, const planned_restart& next,
                        const restart_policy& policy) {
-  node.notices->replace(
-      next.supervisor + "/" + next.child,
-      {{.reason = next.child + " on " + node.name +
-                  " keeps failing: " + cut_rejection_text(printable(next.reason)),
-        .next_step = "remove the cause; the actor is started again until it works",
-        .expires_at = node.ports.clock->now() + next.delay + policy.window}});
+  node.notices->replace(next.supervisor + "/" + next.child,
+                        {{finding_code::actor_failing,
+                          {node.name},
+                          {next.child, cut_rejection_text(printable(next.reason))}}},
+                        node.ports.clock->now() + next.delay + policy.window);
 }
 
 }  // namespace understudy::supervision

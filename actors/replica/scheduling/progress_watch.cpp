@@ -3,6 +3,7 @@
 #include <understudy/actor.hpp>
 
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <algorithm>
@@ -75,11 +76,10 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
       const auto& node = watch->self_.node();
       const auto now = watch->self_.now();
       const auto length = std::chrono::duration_cast<std::chrono::milliseconds>(now - since);
-      node.notices->replace("stalled disk",
-                            {{.reason = "the disk of " + node.name + " has been stalled for " +
-                                        std::to_string(length.count()) + " ms",
-                              .next_step = "check or replace the disk of " + node.name,
-                              .expires_at = now + 2 * interval}});
+      node.notices->replace(
+          "stalled disk",
+          {{finding_code::disk_stalled, {node.name}, {std::to_string(length.count())}}},
+          now + 2 * interval);
       watch->report_stalled_disk(since, interval);
     });
   }

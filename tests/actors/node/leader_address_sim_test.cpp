@@ -121,7 +121,7 @@ using testing::HasSubstr;
 std::string notices_of(vip_cluster& cluster, const std::string& name) {
   std::string text;
   for (const auto& each : cluster.nodes().node(name).context()->notices->all({}))
-    text += (each.is_warning ? "warning: " : "degraded: ") + each.reason + "\n";
+    text += (each.level == health_level::healthy ? "warning: " : "degraded: ") + each.reason + "\n";
   return text;
 }
 

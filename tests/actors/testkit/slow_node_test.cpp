@@ -57,6 +57,14 @@ TEST_F(SlowNode, ASlowDiskOutweighsAPriorityUntilItRecovers) {
   EXPECT_EQ(cluster->leader(), "a");
 }
 
+TEST_F(SlowNode, ANoticeRoundsTheSyncTimeOfAVeryFastDisk) {
+  start("lan");
+  for (const auto& name : cluster->nodes())
+    cluster->node(name).disk().set_slowdown(name == first ? 1000 : 0.01);
+  write_for(15s);
+  expect_notice("ms, and 0.0 ms on most nodes");
+}
+
 TEST_F(SlowNode, AStoppedDiskMovesTheLeadershipWithinTheRequestTimeout) {
   start("wan");
   cluster->node(first).clock().set_step_per_reading(1ns);  // No two real readings are equal.

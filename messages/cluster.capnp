@@ -100,6 +100,31 @@ struct ViewRequest {         # Asks a peer for its view. The peer replies only i
 
 struct ViewUpdate {
   view @0 :Data;             # A committed view, as encoded by encode_view().
+  clusterId @1 :UInt64;      # 0 if the sender does not know the id.
+}
+
+# actors/cluster/founder.hpp describes the next four messages.
+
+struct InitRequest {         # Asks the coordinator to create the cluster.
+  millis @0 :UInt32;         # For how long the request holds.
+}
+
+struct InitReply {
+  obstacle @0 :Text;
+}
+
+struct FoundingRequest {
+  round @0 :UInt64;          # Identifies the attempt. Echoed in FoundingReply.
+  nodes @1 :List(Text);      # The sorted names in the coordinator's file.
+  isRequested @2 :Bool;      # False if the coordinator acts only because of auto_init.
+  proposedId @3 :UInt64;     # The cluster id to store, or 0 in the first phase.
+}
+
+struct FoundingReply {
+  round @0 :UInt64;
+  refusal @1 :Text;          # Empty if the sender agrees.
+  clusterId @2 :UInt64;      # The id of a directory that lacks only its view, or 0.
+  proposedId @3 :UInt64;     # The stored proposal for these nodes, or 0.
 }
 
 struct MoveReport {

@@ -30,6 +30,11 @@ struct Manifest {
       witness @15 :Bool;
     }
     directoryId @16 :UInt64;   # The file "cluster_id/DIRECTORY"; see former_member_mark.hpp.
+    origin :group {            # The file "cluster_id/ORIGIN"; see cluster_identity.hpp.
+      proposedId @17 :UInt64;
+      proposedNodes @18 :List(Text);
+      foundGroups @19 :List(Text);
+    }
   }
 
   struct Member {

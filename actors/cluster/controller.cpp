@@ -221,7 +221,7 @@ class controller final : public node_actor {
     if (on_outcome_) return;  // The outcome of the pending request starts the next step.
     if (!state_) return load();
     if (const auto local = node().view(); local->version > state_->view.version)
-      return commit({as_committed(*local), state_->authority, state_->join_attempts});
+      return commit({*local, state_->authority, state_->join_attempts});
     if (awaited_rooms_ > 0) return;
     auto next = *state_;
     ++next.view.version;
@@ -240,11 +240,6 @@ class controller final : public node_actor {
     if (next == *state_) return finish_step();
     ++next.view.version;
     commit(std::move(next));
-  }
-
-  static cluster_view as_committed(cluster_view view) {
-    if (std::exchange(view.is_provisional, false)) view.version = first_view_version(1);
-    return view;
   }
 
   void apply(command& pending, cluster_metadata& state) {
@@ -384,7 +379,7 @@ class controller final : public node_actor {
 
   /// Sends the view to its nodes, and to the nodes that it has removed from `previous`.
   void broadcast(const cluster_view& previous) const {
-    const auto update = make_view_update(node().id, encode_view(state_->view));
+    const auto update = make_view_update(node(), encode_view(state_->view));
     for (const auto& each : previous.nodes)
       if (state_->view.find(each.id) == nullptr) (void)node().send(each.id, update);
     for (const auto& each : state_->view.nodes) (void)node().send(each.id, update);
@@ -438,10 +433,13 @@ caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node) {
   return system.spawn<controller>(node);
 }
 
-frame make_view_update(node_id from, std::string_view view) {
+frame make_view_update(const node_context& from, std::string_view view, cluster_id id) {
   return make_frame<message::ViewUpdate>(
-      {0, {from, view_agent_key()}, view_agent_key(), {}},
-      [view](message::ViewUpdate::Builder update) { update.setView(as_capnp_data(view)); },
+      {0, {from.id, view_agent_key()}, view_agent_key(), {}},
+      [&](message::ViewUpdate::Builder update) {
+        update.setView(as_capnp_data(view));
+        update.setClusterId((id.is_none() ? from.identity->id() : id).value);
+      },
       view.size() / 8 + 16);
 }
 

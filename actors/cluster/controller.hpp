@@ -8,7 +8,7 @@
 /// simply continues. A deposed controller cannot overwrite the view of its successor.
 ///
 /// If the metadata group has no view, or an older view than the local node, the controller commits
-/// the local view. That happens at the first start of a cluster and after a forced recovery.
+/// the local view. That happens after `init` (founder.hpp) and after a forced recovery.
 ///
 /// Receives MoveReports and ControllerRequest through the view agent. Sends ClusterCommandReply,
 /// RoomRequest and ViewUpdate. Source: the topology coordinator of ScyllaDB, and the controller of
@@ -25,7 +25,8 @@ namespace understudy::metadata {
 caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node);
 
 /// Returns a ViewUpdate frame from the node `from` for a view agent. `view` is an encoded view.
-frame make_view_update(node_id from, std::string_view view);
+/// Without an `id`, the frame has the node's cluster id.
+frame make_view_update(const node_context& from, std::string_view view, cluster_id id = {});
 
 void write_report(const move_report& report, message::MoveReport::Builder to);
 move_report read_report(message::MoveReport::Reader from);

@@ -32,9 +32,9 @@ class node_announcer final : public node_actor {
  public:
   node_announcer(caf::actor_config& config, node_ptr context,
                  std::shared_ptr<const cluster_config> cluster)
-      : node_actor(config, std::move(context)),
-        cluster_(std::move(cluster)),
-        local_(*cluster_->find_node(node().name)) {}
+      : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {
+    if (node().settings) local_ = *cluster_->find_node(node().name);
+  }
 
   const char* name() const override { return "node announcer"; }
 
@@ -58,6 +58,8 @@ class node_announcer final : public node_actor {
     const auto view = node().view();
     const auto* known = view->find(node().id);
     if (view->is_provisional || known == nullptr) return;
+    // A node that a test has configured without a file has only its groups to announce.
+    if (!node().settings) return add_groups(*view);
     if (!std::exchange(has_compared_files_, true)) report_file_differences();
     announce_node(*view, *known);
     submit_repair(*view);
@@ -205,7 +207,8 @@ class node_announcer final : public node_actor {
   }
 
   void add_groups(const cluster_view& view) {
-    if (node().settings->current()->needs_new_start || groups_checked_in_ == view.version) return;
+    if (node().settings && node().settings->current()->needs_new_start) return;
+    if (groups_checked_in_ == view.version) return;
     if (wanted_.placements.empty()) wanted_ = configured_view({.nodes = view.nodes}, *cluster_);
     std::vector<std::string> services, groups;
     for (const auto& [name, group] : wanted_.placements)

@@ -9,6 +9,7 @@
 #include "actors/partitions/partition_manager.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/cluster/node_discovered.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/schema_rules.hpp"
 #include "runtime/cluster/user_directory.hpp"
@@ -144,7 +145,7 @@ class view_agent final : public node_actor {
   void on_view_request(message::ViewRequest::Reader request, const understudy::sender& from) {
     const auto view = node().view();
     if (!view->is_provisional && view->version > request.getKnownVersion())
-      (void)node().send(from.node, make_view_update(node().id, encode_view(*view)));
+      (void)node().send(from.node, make_view_update(node(), encode_view(*view)));
   }
 
   void on_view_update(message::ViewUpdate::Reader update) {
@@ -153,7 +154,15 @@ class view_agent final : public node_actor {
     if (!view)
       return node().ports.log->write(severity::error, "view_rejected",
                                      {{"reason", view.error().text}});
-    if (view->generation() > 0) accept_view(std::move(*view));
+    const cluster_id id{update.getClusterId()}, own = node().identity->id();
+    // The link may be older than the id of either node.
+    if (view->generation() == 0 || (!id.is_none() && !own.is_none() && id != own)) return;
+    if (own.is_none() && !id.is_none() && node().view()->is_provisional) {
+      node().identity->set_id(id);
+      node().ports.log->write(severity::info, "cluster_id", {{"id", format_cluster_id(id)}});
+      post(node().registry->find(links_key()), cluster_id_known{});
+    }
+    accept_view(std::move(*view));
   }
 
   void accept_view(cluster_view view) {
@@ -180,9 +189,11 @@ class view_agent final : public node_actor {
     }
     if (mutant(bug::view_used_before_stored)) change_view(node(), *view);
     is_storing_ = true;
-    run_job(
-        lane::sync, [view, disk = node().ports.disk] { return store_view(*disk, *view); },
-        [this, view](const status& stored) { on_stored(*view, stored); });
+    const auto job = [view, disk = node().ports.disk, identity = node().identity,
+                      is_first = node().view()->is_provisional] {
+      return is_first ? store_first_view(*disk, *identity, *view) : store_view(*disk, *view);
+    };
+    run_job(lane::sync, job, [this, view](const status& stored) { on_stored(*view, stored); });
   }
 
   void on_stored(const cluster_view& view, const status& stored) {

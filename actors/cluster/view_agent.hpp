@@ -4,6 +4,7 @@
 /// - Views: the agent receives committed views from the controller, or fetches a view from any peer
 ///   whose heartbeat announces a newer version. The agent stores a view, and only then passes the
 ///   view to the partition manager. A node that the view has removed or replaced stops permanently.
+///   A node with an empty directory takes the cluster id from its first view's sender.
 /// - Settings: the agent passes the settings and users of each view to node_settings.
 /// - Reports and commands (runtime/node/controller_client.hpp): the agent sends them to the
 ///   agents of all members of the metadata group, and only the member with the controller reacts.

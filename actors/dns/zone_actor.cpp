@@ -113,7 +113,7 @@ void zone_actor::on_exit() {
 void zone_actor::tick() {
   update_name_servers();
   broadcast_view();
-  if (view_.expire(now())) update_zone();
+  if (view_.expire(now()) || !serving_) update_zone();
   after(node().timing.heartbeat_timeout / broadcasts_per_ttl, [this] { tick(); });
 }
 
@@ -173,7 +173,7 @@ bool zone_actor::can_start_serving(const std::vector<health_votes>& votes) const
 void zone_actor::update_zone() {
   const auto votes = view_.count_votes();
   update_backend_table(votes);
-  if (!serving_ && !can_start_serving(votes)) return;
+  if (!serving_ && (node().view()->is_provisional || !can_start_serving(votes))) return;
   std::vector<bool> healthy(votes.size());
   for (std::size_t i = 0; i < votes.size(); ++i) {
     healthy[i] = votes[i].is_healthy();

@@ -266,6 +266,7 @@ std::vector<route> admin_api::cluster_routes(settings_check check) const {
   const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
   // clang-format off
   return {
+      {"POST", "/api/v1/init", operate, create_cluster, {}, {}, route::changes_rights},
       {"POST", "/api/v1/settings", operate, apply, {upgrade}, text, changes_access},
       {"POST", "/api/v1/settings/check", operate, dry_run, {upgrade}, text, route::own_audit},
       {"GET", "/api/v1/users", operate, send_shared_text},

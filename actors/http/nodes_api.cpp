@@ -1,5 +1,6 @@
 #include "actors/http/nodes_api.hpp"
 
+#include "actors/cluster/founder.hpp"
 #include "actors/cluster/recovery_plan.hpp"
 #include "actors/http/admin_responses.hpp"
 #include "actors/status/cluster_health.hpp"
@@ -20,10 +21,10 @@ namespace understudy {
 namespace {
 
 void send_command_reply(const http_reply& reply, std::uint64_t view_version,
-                        const std::vector<std::string>& behind = {}) {
+                        const std::vector<std::string>& behind = {}, const std::string& text = {}) {
   reply.send({200, make_json<message::NodeCommandReply>([&](auto out) {
                 out.setOutcome("done");
-                out.setText("");
+                out.setText(text);
                 out.setViewVersion(view_version);
                 write_names(behind, out.initBehind(static_cast<unsigned>(behind.size())));
               })});
@@ -130,6 +131,16 @@ void send_view(const routed_request& call) {
   out.setView(kj::arrayPtr(encoded.data(), encoded.size()).asBytes());
   const auto words = capnp::messageToFlatArray(arena);
   call.reply.send({200, {words.asChars().begin(), words.asChars().size()}, capnp_content_type});
+}
+
+void create_cluster(const routed_request& call) {
+  if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
+  call.reply.set_fallback(2 * call.node->timing.request_timeout + event_loop_grace,
+                          unknown_response("the node does not respond; repeat the command"));
+  metadata::init_cluster(*call.node, [reply = call.reply, views = call.node->views](auto& outcome) {
+    if (!outcome) return reply.send(conflict_response(outcome.error().text));
+    send_command_reply(reply, views->current()->version, {}, *outcome);
+  });
 }
 
 void drain_node(const routed_request& call) {

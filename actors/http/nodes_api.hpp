@@ -28,6 +28,9 @@ void respond_with_command(const routed_request& call,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
                           bool awaits_nodes);
 
+/// Carries out `init`. Responds with a message::NodeCommandReply, or with 409 and the obstacle.
+void create_cluster(const routed_request& call);
+
 // These handlers respond like respond_with_command().
 void drain_node(const routed_request& call);
 void undrain_node(const routed_request& call);

@@ -97,8 +97,8 @@ struct group {
   engine_ptr engine = memory_engine();  ///< The storage engine that holds the records.
   /// The node's cluster view, which provides the assignment and the election priorities.
   std::shared_ptr<const view_cell> views = std::make_shared<view_cell>();
-  /// The assignment version that has added this replica, or 0 if the replica has started under a
-  /// provisional view. Tells the replica apart from a former replica on the same node.
+  /// The assignment version that has added this replica. Tells the replica apart from a former
+  /// replica on the same node.
   std::uint64_t added_at = 0;
   /// If true, the group is expected to have data and never bootstraps as an empty group.
   bool existing = false;

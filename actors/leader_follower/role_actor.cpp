@@ -378,10 +378,6 @@ std::string role_base::describe_membership() const {
                 ? ""
                 : "; the damaged files are in " + store_->quarantines.back().files.pattern()) +
            ": restore the data directory or a backup, or see what `recover` would keep";
-  // Only a node whose own file has made it an initial replica can be unknown to the cluster.
-  if (is_recovering && current.index().is_none() && node().view()->is_provisional)
-    return "no leader is replicating to this node. If " + name +
-           " is new, start it with `run --join`; otherwise start the other nodes";
   if (is_recovering && (current.index().is_none() || leader_.is_none()))
     return name + " has lost data and needs a leader to recover: start any node that is stopped";
   return {};

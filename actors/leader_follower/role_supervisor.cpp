@@ -31,8 +31,7 @@ caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group 
   spec.directory = log_directory_of(spec.service.name(), spec.partition);
   spec.replica = replica_key(spec.service.name(), spec.partition);
   spec.views = node->views;
-  if (const auto assigned = spec.current_assignment(); assigned && !node->view()->is_provisional)
-    spec.added_at = assigned->since(node->id);
+  if (const auto assigned = spec.current_assignment()) spec.added_at = assigned->since(node->id);
   spec.limits = partition_limits(spec.limits, spec.partition.count);
   spec.limits.log.redo = node->redo;
   spec.handler_times = {*node, spec.service.name()};

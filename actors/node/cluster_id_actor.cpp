@@ -27,7 +27,7 @@ class cluster_id_actor final : public node_actor {
     register_as(cluster_id_actor_key());
     if (known_id().is_none()) query_peers();
     // Store the id again, because the data directory may have been deleted since the node started.
-    else
+    else if (!node().view()->is_provisional)
       persist(known_id());
     return serve(dispatch_table{{
         on<message::ClusterIdQuery>([this](auto query, const understudy::sender& from) {
@@ -49,6 +49,8 @@ class cluster_id_actor final : public node_actor {
 
   void query_peers() {
     if (!known_id().is_none()) return;
+    after(node().timing.heartbeat_timeout / 4, [this] { query_peers(); });
+    if (node().view()->is_provisional) return;
     ++round_;
     peers_without_id_.clear();
     for (const auto& other : node().nodes())
@@ -56,7 +58,6 @@ class cluster_id_actor final : public node_actor {
         (void)send_frame<message::ClusterIdQuery>({other.id, key()}, {},
                                                   [this](auto query) { query.setRound(round_); });
     maybe_generate_id();
-    after(node().timing.heartbeat_timeout / 4, [this] { query_peers(); });
   }
 
   void on_reply(node_id from, cluster_id id, std::uint64_t round) {

@@ -1,7 +1,8 @@
 #pragma once
 /// The actor that obtains the cluster id, a random value that distinguishes clusters with the same
 /// name, for a node that has no id yet. The actor also replies to the id queries of other nodes.
-/// Each node runs one such actor.
+/// Each node runs one such actor. It serves `guard`, which has no `init`, and nodes that have lost
+/// only their id. A node that waits for its first view gets the id with that view instead.
 ///
 /// Until the id is known, the actor periodically sends ClusterIdQuery to all other nodes, and
 /// adopts the id from any ClusterIdReply that contains an id. If all other configured nodes reply

@@ -2,6 +2,7 @@
 
 #include "actors/status/admin_actor.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/finding_code.hpp"
@@ -201,11 +202,15 @@ class data_directory_monitor final : public node_actor {
 
 caf::actor spawn_data_directory_monitor(caf::actor_system& system, const node_ptr& node) {
   auto& disk = *node->ports.disk;
-  if (!disk.is_in_place()) {
+  const bool is_replaced = !disk.is_in_place();
+  if (is_replaced) {
     if (node->redo) node->redo->abandon_files();
     if (auto claimed = disk.claim(node->cluster, node->name); !claimed)
       throw std::runtime_error{claimed.error().text};
   }
+  node->identity->set_origin(load_origin(disk));
+  if (is_replaced && node->view()->generation() > 0 && !load_view(disk))
+    (void)store_first_view(disk, *node->identity, *node->view());
   const auto id = open_directory_id(disk, *node->ports.random);
   node->identity->set_directory_id(id);
   if (names_newer_directory(*node->view(), node->id, id)) {

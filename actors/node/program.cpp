@@ -5,6 +5,7 @@
 #include "actors/client/calls/actor_proxy.hpp"
 #include "actors/client/gateway.hpp"
 #include "actors/client/job_runner.hpp"
+#include "actors/cluster/founder.hpp"
 #include "actors/cluster/metadata_group.hpp"
 #include "actors/cluster/node_announcer.hpp"
 #include "actors/cluster/view_agent.hpp"
@@ -56,7 +57,8 @@ struct node_plan {
   limits_adjuster adjust_limits;
   std::shared_ptr<const program_schemas> schemas;
   std::shared_ptr<const std::vector<program_schemas>> versions = {};
-  engine_ptr rocks = {};  ///< Null if no service uses RocksDB.
+  std::shared_ptr<const cluster_config> complete_config = {};  ///< See with_all_groups().
+  engine_ptr rocks = {};                                       ///< Null if no service uses RocksDB.
   std::shared_ptr<node_status_table> node_table = {};
   std::shared_ptr<child_registry> root_children = {};
 };
@@ -180,11 +182,9 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated});
-  // A node that a test has configured without a file has nothing to announce.
-  if (node->settings)
-    spec.children.push_back(
-        {.name = "node announcer",
-         .start = start_with(metadata::spawn_node_announcer, node, plan->config)});
+  spec.children.push_back(
+      {.name = "node announcer",
+       .start = start_with(metadata::spawn_node_announcer, node, plan->complete_config)});
   // A simulated node has no HTTP server that could serve the dashboard.
   if (node->loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
   // Starts last, because a registered admin actor signals that the node is up.
@@ -257,8 +257,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   const auto start_serving = [node, plan](caf::actor_system& system) {
     return spawn_supervisor(system, node, serving_spec(node, plan)).root;
   };
-  const auto complete = std::make_shared<const cluster_config>(
-      with_all_groups(*plan->config, plan->application, *node));
+  const auto& complete = plan->complete_config;
   spec.children = {
       {.name = "data directory",
        .start = start_with(spawn_data_directory_monitor, node),
@@ -272,6 +271,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
       {.name = "view agent",
        .start = start_with(metadata::spawn_view_agent, node, complete, plan->node_table,
                            plan->versions)},
+      {.name = "founder", .start = start_with(metadata::spawn_founder, node, complete->auto_init)},
       {.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)},
       {.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)}};
   // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
@@ -471,6 +471,7 @@ node_program make_program(const app& application, const cluster_config& config,
                                                     disk_limit::log_reserve_of(complete));
     node->redo = make_redo_log(node->ports, node->loop, shared.config->log.segment_bytes);
     auto plan = std::make_shared<node_plan>(shared);
+    plan->complete_config = std::make_shared<const cluster_config>(complete);
     plan->versions = std::make_shared<const std::vector<program_schemas>>(std::move(*versions));
     node->tracer = make_tracer(*node, shared.config->tracing, shared.application.on_span);
     plan->application = attach_entities(shared.application, *shared.config, *node);

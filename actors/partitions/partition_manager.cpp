@@ -10,6 +10,7 @@
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/disk_limit.hpp"
+#include "runtime/node/finding_code.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -33,7 +34,7 @@ struct partition_actor {
   enum class kind : std::uint8_t {
     replica,
     proxy,
-    awaits_view,       ///< The node's view is provisional.
+    awaits_view,       ///< No committed view has an assignment for the partition.
     awaits_directory,  ///< The node is involved, but its directory is not up to date yet.
   };
   kind type = kind::proxy;
@@ -184,22 +185,12 @@ class partition_manager final : public supervisor {
   // -- Actors
 
   partition_actor wanted_actor(const managed_partition& partition) const {
-    if (partition.directory.empty()) return {kind::replica, 1};
     const auto view = node().view();
-    const auto* assigned = assignment_in(*view, partition);
-    const bool is_placed =
-        settings_of(*environment_->config, partition.definition->name()).replicas != 0;
-    // A node that has lost its disk cannot tell whether the initial assignment still holds. A file
-    // may also gain nodes before the first view is committed, and the partition then lies
-    // elsewhere.
-    if (view->is_provisional && assigned &&
-        (assigned->replicas.size() < view->nodes.size() || (is_placed && node().settings)) &&
-        partition.definition->name() != metadata_group_name &&
-        !mutant(bug::provisional_view_bootstraps))
+    if (view->is_provisional && !mutant(bug::provisional_view_bootstraps))
       return {kind::awaits_view};
-    // A service that an upgrade has added gets its placement from the controller, at the request of
-    // the node announcer. Even without `replicas`, it omits drained nodes and shared hosts.
-    if (!assigned && (is_placed || node().settings)) return {kind::awaits_view};
+    if (partition.directory.empty()) return {kind::replica, 1};
+    // A service that an upgrade has added gets its placement at the request of the node announcer.
+    if (assignment_in(*view, partition) == nullptr) return {kind::awaits_view};
     const auto target = target_of(partition);
     if (target.since == 0) return {kind::proxy};
     if (!partition.stored || !is_up_to_date(*partition.stored, target))
@@ -279,7 +270,10 @@ class partition_manager final : public supervisor {
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
     std::string reason;
-    if (wanted.type == kind::awaits_view)
+    if (const finding waiting{finding_code::not_initialized, {node().name}, {""}};
+        node().view()->is_provisional)
+      reason = waiting.reason + "; " + waiting.next_step;
+    else if (wanted.type == kind::awaits_view)
       reason = node().name + " is waiting for the cluster view: start a majority of the nodes";
     auto settings = settings_of(*environment_->config, definition.name());
     settings.name = definition.name();
@@ -292,8 +286,7 @@ class partition_manager final : public supervisor {
     const auto view = node().view();
     const auto* assigned = assignment_in(*view, partition);
     if (assigned == nullptr) return {.since = 1};
-    return {assigned->involves(node().id) ? assigned->since(node().id) : 0, assigned->version,
-            !view->is_provisional};
+    return {assigned->involves(node().id) ? assigned->since(node().id) : 0, assigned->version};
   }
 
   /// Starts a job that brings the directory up to date, unless a replica still uses the directory.

@@ -9,8 +9,7 @@
 /// replaces a replica that is no longer involved by a proxy, and then deletes the replica's files
 /// (replica_directory.hpp). The replicas themselves move the data.
 ///
-/// Under a provisional view, the manager starts no deletion, and starts only the metadata replica
-/// and the replicas whose assignment contains all nodes.
+/// No replica starts before a committed view assigns it, and no worker before the first such view.
 ///
 /// Source: the shard region of Apache Pekko, and the versioned layout of Garage.
 

@@ -73,7 +73,7 @@ status delete_replica_files(const std::shared_ptr<disk>& storage, const std::str
 
 bool needs_deletion(const directory_state& state, const directory_target& target) {
   if (state.is_deleting) return true;
-  if (!state.has_files || !target.may_delete) return false;
+  if (!state.has_files) return false;
   if (target.since != 0) return target.since > state.since && !mutant(bug::former_copy_reused);
   return target.assignment_version > state.since || mutant(bug::copy_deleted_by_older_view);
 }

@@ -33,7 +33,6 @@ struct directory_state {
 struct directory_target {
   std::uint64_t since = 0;  ///< assignment::since() of the node, or 0 if the node is not involved.
   std::uint64_t assignment_version = 1;
-  bool may_delete = false;  ///< False under a provisional view.
 };
 
 /// Returns true if the files of the directory must be deleted.

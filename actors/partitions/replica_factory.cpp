@@ -10,6 +10,7 @@
 #include "actors/stateless/worker.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/node_status.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/node/memory_limit.hpp"
 
 #include <stdexcept>
@@ -23,6 +24,13 @@ void fit_to_memory(const node_context& node, std::size_t& buffer_bytes) {
   if (node.memory) buffer_bytes = node.memory->buffer_bytes(buffer_bytes);
 }
 
+/// Returns true if the group `name` is older than the node's directory. The metadata group may
+/// start empty nevertheless, because its controller then commits the view that the node has found.
+bool predates_directory(const node_context& node, const std::string& name) {
+  return name != metadata_group_name && !mutant(bug::found_group_created) &&
+         std::ranges::count(node.identity->origin().found_groups, name) > 0;
+}
+
 raft::group make_raft_group(const node_context& node, const replica_environment& environment,
                             const service& definition, const service_config& settings,
                             const partition_id& partition) {
@@ -34,7 +42,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
                       settings.clock_drift_ppm},
       .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
-      .existing = environment.config->existing,
+      .existing = predates_directory(node, definition.name()),
       .is_only_service = environment.services.size() <= 2,  // One is the metadata group.
       .on_commit = environment.on_commit};
   if (node.settings) made.limits.snapshot_rate = node.settings->snapshot_rate();
@@ -166,8 +174,8 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   const auto* assigned = view->find_assignment(definition.name(), partition.index);
   const auto multi_writer_group = [&] {
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
-    made.existing =
-        environment.config->existing || since > 1 || (assigned && assigned->is_bootstrapped);
+    made.existing = predates_directory(*node, definition.name()) || since > 1 ||
+                    (assigned && assigned->is_bootstrapped);
     if (node->settings) made.limits.snapshot_rate = node->settings->snapshot_rate();
     fit_to_memory(*node, made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);

@@ -22,8 +22,7 @@ std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
 
 std::string no_data_text(const std::string& service) {
   return "no node has any data of " + service +
-         ": restore the data directories, or remove existing = true from the configuration to "
-         "start empty";
+         ": restore the data directories, or run `recover` to start empty";
 }
 
 std::string catching_up_text(const std::string& node, const std::string& source,
@@ -35,9 +34,7 @@ std::string catching_up_text(const std::string& node, const std::string& source,
 }
 
 std::string starts_empty_text(const std::string& service) {
-  return service +
-         " begins empty, because no node has data for it. If the service had data before, stop the "
-         "nodes and restore their data directories; existing = true in [cluster] prevents this";
+  return service + " begins empty";
 }
 
 void fill_settings(message::ServiceStatus::Builder out, const std::string& service,

@@ -26,9 +26,8 @@ void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_usage
 /// starting.
 std::string waiting_for_nodes_text(
     const std::vector<std::string>& missing,
-    const std::string& reason = "a new cluster begins once all nodes were reached");
-/// Returns the status text for a service that has no data on any node, when the configuration
-/// setting `existing = true` forbids starting empty.
+    const std::string& reason = "an empty partition begins once all its replicas were reached");
+/// Returns the status text for a service that has existed, but has no data on any node.
 std::string no_data_text(const std::string& service);
 /// Returns the status text for a replica on `node` that has applied `applied` of the `wanted`
 /// entries of the node `source`.

@@ -1,5 +1,6 @@
 #include "actors/testkit/elastic_operator.hpp"
 
+#include "actors/cluster/founder.hpp"
 #include "actors/cluster/planner.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -12,6 +13,19 @@ namespace understudy {
 elastic_operator::elastic_operator(simulation& sim, node_program program)
     : sim_(sim), program_(std::move(program)) {
   sim_.add_check("cluster view", [this] { return check_views(); });
+}
+
+status elastic_operator::init(std::string_view name) {
+  auto& host = sim_.node(name);
+  const auto outcome = std::make_shared<std::optional<status>>();
+  host.call([&] {
+    metadata::init_cluster(*host.context(), [outcome](const result<std::string>& text) {
+      *outcome = text ? status{done{}} : text.error();
+    });
+  });
+  (void)sim_.run_until([&] { return outcome->has_value(); },
+                       3 * host.context()->timing.request_timeout);
+  return outcome->value_or(failure{errc::unreachable, host.name() + " does not respond"});
 }
 
 void elastic_operator::join(const std::string& name, const std::string& zone, bool as_witness) {

@@ -20,6 +20,8 @@ class elastic_operator {
   /// `program` is the program of the nodes that join. `sim` must outlive this object's events.
   elastic_operator(simulation& sim, node_program program);
 
+  /// Runs `init` at the node `name`, and waits for its outcome.
+  status init(std::string_view name);
   /// Adds a node to the cluster, and starts the node once the controller has accepted it. Whenever
   /// the node starts with an empty disk, it gets the newest view, as with `run --join --replace`.
   void join(const std::string& name, const std::string& zone, bool as_witness);

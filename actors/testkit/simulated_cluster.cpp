@@ -264,6 +264,10 @@ void simulated_cluster::allow_failure(std::string text) {
   failures_->allow(std::move(text));
 }
 
+status simulated_membership::init(std::string_view node) {
+  return operator_->init(node);
+}
+
 void simulated_membership::join(const std::string& name, const std::string& zone, bool as_witness) {
   operator_->join(name, zone, as_witness);
 }

@@ -290,7 +290,7 @@ void add_pending_command(command_parser& parser, entities_options& options) {
 void add_target_options(command_parser& parser, cli_options& cli) {
   for (const auto* command :
        {"status", "nodes", "lead", "call", "backup", "restore", "dead-letters", "entities",
-        "pending", "losses", "settings", "users", "recover"})
+        "pending", "losses", "settings", "users", "recover", "init"})
     for (auto* action : parser.actions_of(command))
       action->add_option("--admin", cli.admin,
                          "The admin address of any node, HOST:PORT. Needs no configuration file");
@@ -345,6 +345,9 @@ void add_commands(command_parser& parser, cli_options& cli, const app& applicati
   auto* cluster = parser.add_command(
       "cluster", "Run one process per node on this machine and restart processes that exit");
   parser.add_log_options(cluster, "warning");
+
+  parser.add_command("init", "Create the cluster, once all nodes of the file run and are empty")
+      ->footer("The command is safe to repeat. The exit code is 0 if the cluster exists.");
 
   auto* status = parser.add_command("status", "Show the status of every node");
   status->add_flag("--json", cli.status.json, "Print JSON");

@@ -1,5 +1,6 @@
 #include "runtime/cluster/cluster_identity.hpp"
 
+#include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/manifest.hpp"
@@ -11,8 +12,19 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t id_digits = 16;
+constexpr const char* origin_path = "cluster_id/ORIGIN";
 
 }  // namespace
+
+directory_origin cluster_identity::origin() const {
+  std::lock_guard lock{mutex_};
+  return origin_;
+}
+
+void cluster_identity::set_origin(directory_origin origin) {
+  std::lock_guard lock{mutex_};
+  origin_ = std::move(origin);
+}
 
 void cluster_identity::record_foreign_node(node_id node, std::string reason, time_point time,
                                            bool was_dialed) {
@@ -45,6 +57,40 @@ status store_cluster_id(disk& storage, cluster_id id) {
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
   return write_manifest(storage, manifest_path(cluster_id_directory),
                         [id](auto content) { content.setClusterId(id.value); });
+}
+
+directory_origin load_origin(disk& storage) {
+  auto stored = read_manifest(storage, origin_path, message::Manifest::ORIGIN);
+  if (!stored) return {};
+  const auto from = stored->content.getOrigin();
+  return {{from.getProposedId()},
+          read_names(from.getProposedNodes()),
+          read_names(from.getFoundGroups())};
+}
+
+status store_origin(disk& storage, cluster_identity& identity, const directory_origin& origin) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  auto stored = write_manifest(storage, origin_path, [&](message::Manifest::Builder content) {
+    const auto& [id, nodes, groups] = origin;
+    auto to = content.initOrigin();
+    to.setProposedId(id.value);
+    write_names(nodes, to.initProposedNodes(static_cast<unsigned>(nodes.size())));
+    write_names(groups, to.initFoundGroups(static_cast<unsigned>(groups.size())));
+  });
+  if (stored) identity.set_origin(origin);
+  return stored;
+}
+
+status store_first_view(disk& storage, cluster_identity& identity, const cluster_view& view) {
+  const auto id = identity.id();
+  status stored = done{};
+  if (id.is_none() || id != identity.origin().proposed_id) {
+    directory_origin found;
+    for (const auto& each : view.placements) found.found_groups.push_back(each.first);
+    stored = store_origin(storage, identity, found);
+  }
+  if (stored && !id.is_none()) stored = store_cluster_id(storage, id);
+  return stored ? store_view(storage, view) : stored;
 }
 
 std::string format_cluster_id(cluster_id id) {

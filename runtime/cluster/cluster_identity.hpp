@@ -4,8 +4,8 @@
 ///
 /// All nodes of a cluster share a random id. Each node stores the id in the manifest of the
 /// directory `cluster_id` and sends the id in every handshake. Nodes with different ids reject each
-/// other. The id is generated once, when all nodes are reachable and no node has an id. A node
-/// without an id obtains the id from its peers (see cluster_id_actor.hpp).
+/// other. `init` generates the id (founder.hpp), and a node receives it with its first view.
+/// cluster_id_actor.hpp covers `guard`, and a node that has lost only its id.
 ///
 /// If either side of a handshake has no id yet, the ids cannot be compared. The peer's address must
 /// then match the configuration file. Without this rule, a new node of a test cluster could adopt
@@ -16,6 +16,7 @@
 #include <understudy/config.hpp>
 
 #include "messages/ids.hpp"
+#include "runtime/cluster/cluster_view.hpp"
 #include "runtime/ports/clock.hpp"
 #include "runtime/ports/disk.hpp"
 
@@ -34,12 +35,25 @@ inline constexpr const char* cluster_id_directory = "cluster_id";
 /// once per second.
 inline constexpr std::chrono::seconds foreign_contact_ttl{10};
 
-/// Holds this node's cluster id and the recent contacts with foreign nodes (nodes of another
-/// cluster).
+/// How a data directory has come to its cluster: it has either taken part in `init`, or has found a
+/// cluster that existed. All members are empty in a new directory.
+struct directory_origin {
+  cluster_id proposed_id = {};  ///< The id that an `init` has proposed, and may have committed.
+  std::vector<std::string> proposed_nodes = {};  ///< The nodes of that `init`, sorted.
+  /// The groups that the cluster had when this directory found it. The directory never creates
+  /// them. Suppose that node b has the only replica of a partition, and boots without its volume.
+  /// An empty replica on b would hide the loss, and accept writes that conflict with the volume's.
+  std::vector<std::string> found_groups = {};
+};
+
+/// Holds this node's cluster id, the origin of its directory, and the recent contacts with foreign
+/// nodes (nodes of another cluster).
 class cluster_identity {
  public:
   cluster_id id() const { return id_; }
   void set_id(cluster_id id) { id_ = id; }
+  directory_origin origin() const;
+  void set_origin(directory_origin origin);
 
   /// Returns the id by which a view can refuse the node's data directory (former_member_mark.hpp).
   /// Returns 0 if this process has found the directory without an id, and no view has named the
@@ -69,6 +83,7 @@ class cluster_identity {
   std::atomic<cluster_id> id_;
   std::atomic<std::uint64_t> directory_id_ = 0;
   mutable std::mutex mutex_;
+  directory_origin origin_;
   std::map<node_id, foreign_contact> foreign_nodes_;
 };
 
@@ -77,6 +92,13 @@ class cluster_identity {
 cluster_id load_cluster_id(disk& storage);
 /// Writes the cluster id to the data directory. The id is durable when the function returns.
 status store_cluster_id(disk& storage, cluster_id id);
+/// Returns the origin of a new directory if the file is missing or unreadable.
+directory_origin load_origin(disk& storage);
+/// Writes `origin` to the data directory, and then passes it to `identity`.
+status store_origin(disk& storage, cluster_identity& identity, const directory_origin& origin);
+/// Stores the origin, the id of `identity` and `view`, in this order, in a directory without a
+/// view.
+status store_first_view(disk& storage, cluster_identity& identity, const cluster_view& view);
 /// Formats `id` for display as 16 hexadecimal digits.
 std::string format_cluster_id(cluster_id id);
 

@@ -216,8 +216,8 @@ struct cluster_view {
   std::vector<join_token> tokens = {};
   /// How long a node may be unreachable before its replicas are rebuilt on other nodes.
   std::uint32_t rebuild_after_ms = 0;
-  /// True if the node has built the view from its configuration file, and still waits for a view
-  /// that the metadata group has committed.
+  /// True if the node has built the view from its configuration file, and still waits for `init` or
+  /// for its cluster. No replica runs under such a view.
   bool is_provisional = false;
   /// The users, as written by user_table::to_toml(). The text may be empty.
   versioned_text users = {};

@@ -35,11 +35,13 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       move_rate_(started_.moves.bytes_per_second),
       current_(
           std::make_shared<const snapshot>(snapshot{{started_.shared_settings}, {}, started_})) {
-  // The users file may be old, so it must not admit anybody before the cluster has decided.
-  if (!started_.users.empty())
-    users_->await_cluster(anonymous_role_of(started_));
+  // Until the node has a view, its own file decides who may run `init`. That file may be old, but
+  // the node serves no data meanwhile, and follow() cancels the requests whose rights have ended.
+  auto own = user_table::parse(started_.file_users, started_.users, anonymous_role_of(started_));
+  if (own && (started_.users.empty() || !started_.has_stored_settings))
+    users_->replace(std::move(*own));
   else
-    users_->replace(user_table{anonymous_role_of(started_)});
+    users_->await_cluster(anonymous_role_of(started_));
 }
 
 std::shared_ptr<const node_settings::snapshot> node_settings::current() const {

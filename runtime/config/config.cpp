@@ -428,10 +428,14 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   config.file = file;
   config.file_settings = config.shared_settings = shared_settings_of(from);
   config.is_received = other_nodes != nullptr;
-  read_cluster_table(from,
-                     {"name", "profile", "insecure", "existing", "users", "anonymous", "http_hosts",
-                      "http_origins"},
-                     {"fast", "local", "lan", "wan"}, config);
+  std::vector<std::string> cluster_keys{"name",  "profile",   "insecure",   "auto_init",
+                                        "users", "anonymous", "http_hosts", "http_origins"};
+  if (const auto cluster = from.table("cluster"); cluster && cluster->has("existing")) {
+    if (!config.is_received)
+      cluster->fail("existing", "was removed; delete this key, and write auto_init = false");
+    cluster_keys.emplace_back("existing");  // Stored settings may still have the key.
+  }
+  read_cluster_table(from, cluster_keys, {"fast", "local", "lan", "wan"}, config);
   if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
   if (auto link = from.table("link")) {
     link->allow_only({"max_inflight"});
@@ -484,7 +488,8 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   out.profile = from->choice_or("profile", profiles, out.profile);
   out.timing = *timing::profile(out.profile);
   out.insecure = from->boolean_or("insecure", false);
-  out.existing = from->boolean_or("existing", false);
+  out.auto_init =
+      !out.is_received && from->boolean_or("auto_init", default_profile_of(file) == "local");
   out.users = resolve_path(from->string_or("users", ""));
   if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
   if (from->has("anonymous"))

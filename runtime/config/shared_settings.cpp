@@ -81,6 +81,7 @@ std::string shared_settings_of(const toml_reader& root) {
   if (auto* services = table["service"].as_table())
     for (auto&& [name, each] : *services)
       if (auto* keys = each.as_table()) keys->erase("witnesses");
+  if (auto* cluster = table["cluster"].as_table()) cluster->erase("auto_init");
   // The settings have no addresses, from which a node that joins could derive the same default.
   if (const auto profile = default_profile_of(root); profile != "local")
     if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
@@ -110,15 +111,11 @@ status check_added_tables(const std::string& previous, const std::string& next,
 }
 
 bool settings_difference::is_live() const {
-  constexpr std::array<std::string_view, 9> live_keys{"cluster.anonymous",
-                                                      "cluster.existing",
-                                                      "cluster.http_hosts",
-                                                      "cluster.http_origins",
-                                                      "cluster.insecure",
-                                                      "cluster.users",
-                                                      "log.snapshot_bytes_per_second",
-                                                      "moves.bytes_per_second",
-                                                      "moves.rebuild_after_seconds"};
+  constexpr std::array<std::string_view, 8> live_keys{
+      "cluster.anonymous",      "cluster.http_hosts",
+      "cluster.http_origins",   "cluster.insecure",
+      "cluster.users",          "log.snapshot_bytes_per_second",
+      "moves.bytes_per_second", "moves.rebuild_after_seconds"};
   return std::ranges::count(live_keys, key) > 0 ||
          (key.starts_with("service.") && key.ends_with(".replicas"));
 }
@@ -134,6 +131,7 @@ std::vector<settings_difference> compare_settings(const std::string& before,
   flatten_settings(parse_or_empty(before), "", old_values);
   flatten_settings(parse_or_empty(after), "", new_values);
   for (const auto& each : new_values) old_values.try_emplace(each.first);
+  old_values.erase("cluster.existing");  // A removed key, which stored settings may still have.
   std::vector<settings_difference> differences;
   for (const auto& [key, value] : old_values) {
     const auto& next = new_values[key];

@@ -17,9 +17,10 @@ constexpr finding_kind finding_table[] = {
     {ROW(no_response), unavailable, "no node responds",
      "start the nodes, or check their admin addresses and the network"},
     {ROW(not_initialized), unavailable,
-     "{nodes} {has|have} no data, and {waits|wait} for a cluster",
+     "{nodes} {has|have} no data, and {waits|wait} for a cluster< ({0})>",
      "if the cluster is new, start all nodes and run the command init; otherwise start the other "
-     "nodes, or check the network and the data directory"},
+     "nodes, restore the data directory, or add a new node with run --join",
+     /*makes_unready=*/true},
     {ROW(frozen), unavailable, "{0} rejects requests, because a backup has frozen it",
      "if the backup was interrupted, repeat it; otherwise use the new cluster, or stop that "
      "cluster and run the command backup --unfreeze"},

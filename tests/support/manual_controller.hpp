@@ -41,7 +41,7 @@ inline void give_view(sim::node& node, const cluster_view& next) {
   const auto context = node.context();
   if (!context) return;
   node.call([&] {
-    if (!next.is_provisional) (void)store_view(*context->ports.disk, next);
+    (void)store_view(*context->ports.disk, next);
     change_view(*context, next);
   });
 }

@@ -449,9 +449,9 @@ TEST(Findings, ASenderThatLosesCommitsAndTimeStillDeliversNewMessages) {
   expect_no_finding(plan, 6);
 }
 
-// Not fixed yet. A move starts before the group exists, and the files of the joining replica are
-// copied to an initial replica. The other replicas then wait for a group that nobody creates.
-TEST(Findings, DISABLED_AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
+// A move started before the group existed, and the files of the joining replica were copied to an
+// initial replica. The other replicas then waited for a group that nobody created.
+TEST(Findings, AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
   auto plan = plan_for("abcd", {{"service.shop", {{"partitions", "2"}, {"replicas", "3"}}}});
   plan.starts_early = true;
   plan.commands = {{30ms, "remove", 0}};

@@ -143,6 +143,12 @@ class embedded_node final : public caller {
   embedded_node(const embedded_node&) = delete;
   embedded_node& operator=(const embedded_node&) = delete;
 
+  /// Creates the cluster unless it exists, like the command `init`. All nodes of the configuration
+  /// must run. Call it at the installation only, and not at each start: it would otherwise create
+  /// an empty cluster when the volumes are missing. Blocks for at most two request timeouts.
+  /// @returns the reason why the cluster was not created. The call is safe to repeat.
+  /// @throws std::logic_error in a callback or a handler.
+  status init();
   /// Blocks until the node meets the condition of `/readyz`, or for `timeout`. With a timeout of 0,
   /// checks once.
   /// @returns the reason why the node is not ready.

@@ -116,9 +116,13 @@ cluster_config simulated_config(const std::string& service = {},
 class elastic_operator;
 class failure_checker;
 
-/// The part of a simulated_cluster that adds and removes nodes.
+/// The part of a simulated_cluster that creates the cluster, and adds and removes nodes.
 class simulated_membership {
  public:
+  /// Runs the command `init` at `node`, and waits for its outcome. Only a cluster whose
+  /// cluster_options::configure clears `auto_init` needs the command.
+  /// @returns the reason why the cluster was not created.
+  status init(std::string_view node = "a");
   /// Starts the new node `name` in `zone`, and adds the node to the cluster as `run --join` does.
   /// The join proceeds as time passes. With `as_witness`, the node stores no records.
   void join(const std::string& name, const std::string& zone = {}, bool as_witness = false);

@@ -38,31 +38,10 @@ std::map<node_id, recovery_state> assigned_peer_states(bootstrap_actor* self,
   return states;
 }
 
-/// Returns the nodes that a sole initial replica of the metadata group waits for.
-///
-/// A file with the nodes a and b puts that group on a alone, so a has no replica to poll. If a lost
-/// its disk after the cluster had grown, it would start a second metadata group. It therefore waits
-/// until the heartbeats of b show that b has no committed view either.
-std::vector<std::string> nodes_that_may_have_a_view(bootstrap_actor* self) {
-  const auto& node = self->node();
-  const auto view = node.view();
-  if (self->group().service.name() != metadata_group_name || !view->is_provisional ||
-      assigned_nodes(self).size() > 1)
-    return {};
-  // Only a committed view has a version in the heartbeats.
-  const auto without_view = node.views->nodes_behind(1, node.id);
-  std::vector<std::string> names;
-  for (const auto& each : view->nodes)
-    if (each.id != node.id &&
-        (!node.links->is_running(each.id) || std::ranges::count(without_view, each.name) == 0))
-      names.push_back(each.name);
-  return names;
-}
-
 /// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
 /// a group that has lost all disks.
 std::string describe_wait(bootstrap_actor* self) {
-  auto missing = nodes_that_may_have_a_view(self);
+  std::vector<std::string> missing;
   for (const auto member : assigned_nodes(self))
     if (member != self->node().id && !self->state.peer_states.contains(member))
       missing.push_back(self->node().name_of(member));
@@ -121,7 +100,7 @@ void try_decide(bootstrap_actor* self) {
     case rules::bootstrap_decision::wait: return;
     case rules::bootstrap_decision::recover: return join_existing_group(self);
     case rules::bootstrap_decision::bootstrap:
-      if (self->group().existing || !nodes_that_may_have_a_view(self).empty()) return;
+      if (self->group().existing) return;
       report_bootstrap(self);
       initial_members.push_back({self->node().id, recovery.disk_id});
       for (const auto& [node, peer_state] : peer_states)
@@ -137,11 +116,8 @@ void try_decide(bootstrap_actor* self) {
 
 void warn_still_waiting(bootstrap_actor* self) {
   self->state.last_warning_at = self->now();
-  const bool all_responded = self->state.peer_states.size() + 1 >= assigned_nodes(self).size();
-  self->node().ports.log->write(
-      self->group().node_event_severity(),
-      self->node().name + ": " + self->state.wait_reason +
-          (all_responded ? "" : ". If the cluster exists, start this node with `run --join`"));
+  self->node().ports.log->write(self->group().node_event_severity(),
+                                self->node().name + ": " + self->state.wait_reason);
 }
 
 void poll_members(bootstrap_actor* self) {

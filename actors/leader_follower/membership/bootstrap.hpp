@@ -16,8 +16,7 @@
 ///
 /// A replica that a move has added never bootstraps, and neither does any replica of a group that
 /// has completed a move (rules::initial_replicas()). Such a replica starts as `recovering` at once.
-/// A sole initial replica of the metadata group has no replica to poll. It waits until the
-/// heartbeats of the other nodes show that they have no committed view.
+/// A directory that is newer than the group (directory_origin) waits instead of creating it.
 ///
 /// Sends: RecoveryStateRequest, repeatedly. Receives: RecoveryStateReply.
 

@@ -11,13 +11,6 @@ namespace understudy::raft::log_appender {
 
 namespace {
 
-/// Returns the assignment version that has added this replica.
-std::uint64_t replica_added_at(follower_actor* self) {
-  if (self->group().added_at != 0) return self->group().added_at;
-  const auto assigned = self->group().current_assignment();
-  return assigned ? assigned->since(self->node().id) : 0;
-}
-
 /// Adds the replica's backlog, recovery state and lease grant to `reply`. A replica that may have
 /// forgotten votes requests readmission only after those votes have expired at every candidate.
 void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
@@ -29,7 +22,7 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
   reply.setRecovering(!recovery.counts_for_quorum());
   reply.setVotesIntact(recovery.votes_intact);
   reply.setLastVoteIntact(self->store().last_vote_intact);
-  if (!self->configuration().is_voter(self->node().id)) reply.setAddedAt(replica_added_at(self));
+  if (!self->configuration().is_voter(self->node().id)) reply.setAddedAt(self->group().added_at);
   reply.setRequestsAdmission(
       recovery.votes_intact ||
       (!recovery.counts_for_quorum() && self->now() - self->state.started_at > vote_expiry));

@@ -120,6 +120,9 @@ int run_cluster(const cluster_config& config, const logging_options& log);
 /// unavailable.
 int show_status(const discovered_cluster& found, const status_options& options);
 
+/// Creates the cluster unless it exists. Returns exit_ok once the first view is committed.
+int run_init_command(const cluster_config& config);
+
 /// Lists the nodes and moves, or drains, undrains or removes a node. Returns exit_failed if the
 /// controller has rejected the command or has not replied.
 int run_nodes_command(const cluster_config& config, const cluster_view& view,

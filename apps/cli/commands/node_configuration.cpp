@@ -53,8 +53,8 @@ std::optional<cluster_view> view_from_peers(const own_settings& own, const clust
   return find_view(*request, peers);
 }
 
-/// Reads the users file of `config`. Only a new cluster depends on the file.
-status read_file_users(cluster_config& config, const std::string& path, bool is_required) {
+/// Reads the users file of `config`. Only a node without a view depends on the file.
+status read_file_users(cluster_config& config, const std::string& path) {
   if (path.empty()) return done{};
   const auto text = load_text(path);
   auto users = text
@@ -62,7 +62,7 @@ status read_file_users(cluster_config& config, const std::string& path, bool is_
                    : failure{errc::invalid_config,
                              text.error().text + "; create the users file with `users add --file`"};
   if (users) config.file_users = users->to_toml();
-  return users || !is_required ? status{done{}} : users.error();
+  return users ? status{done{}} : users.error();
 }
 
 }  // namespace
@@ -80,9 +80,8 @@ result<cluster_config> merge_with_file(const cluster_view& view,
   }
   merged->nodes = std::move(listed.nodes);
   merged->is_received = false;
-  merged->existing |= listed.existing;
   if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
-  (void)read_file_users(*merged, listed.users, false);
+  (void)read_file_users(*merged, listed.users);
   return merged;
 }
 
@@ -159,7 +158,7 @@ result<cluster_config> configure_from_file(const std::string& file, const config
 
   if (!newest) {
     auto seed = load_config(file, schema, local);
-    const auto read = seed ? read_file_users(*seed, seed->users, !seed->existing) : seed.error();
+    const auto read = seed ? read_file_users(*seed, seed->users) : seed.error();
     return read ? seed : read.error();
   }
   auto config = listed ? merge_with_file(*newest, members, *listed, schema)

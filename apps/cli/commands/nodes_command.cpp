@@ -301,6 +301,15 @@ int control_moves(const cluster_config& config, const std::string& action) {
 
 }  // namespace
 
+int run_init_command(const cluster_config& config) {
+  const auto response = call_first_reachable(
+      config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
+  if (!response) return report_failure(no_node_responds(response.error()).text);
+  if ((*response).status != 200) return report_failure(explanation_in(*response));
+  print_line("{}", explanation_in(*response));
+  return exit_ok;
+}
+
 int run_nodes_command(const cluster_config& config, const cluster_view& view,
                       const nodes_options& options) {
   if (options.action == "list") return list_nodes(config, options.json);

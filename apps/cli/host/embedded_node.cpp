@@ -2,6 +2,7 @@
 // `understudy::main`, and a second thread runs the program's callbacks.
 #include <understudy/embedded.hpp>
 
+#include "actors/cluster/founder.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/commands/join_command.hpp"
@@ -14,6 +15,7 @@
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/posix/quiet_thread.hpp"
 
+#include <future>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -105,10 +107,29 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     http_ ? http_->submit(std::move(request), client) : client->respond(not_serving_response());
   }
 
+  status init() {
+    calls->check_may_block();
+    std::unique_lock lock{http_mutex_};
+    auto outcome = std::make_shared<std::promise<status>>();
+    auto finished = outcome->get_future();
+    if (node_)
+      metadata::init_cluster(*node_, [outcome](const result<std::string>& text) {
+        outcome->set_value(text ? status{done{}} : text.error());
+      });
+    lock.unlock();
+    outcome.reset();
+    try {
+      return finished.get();
+    } catch (const std::future_error&) {
+      return failure{errc::unreachable, "the node has stopped, or is starting again"};
+    }
+  }
+
   void on_actors_started(node_assembly& assembly, const node_ptr& node) override {
     const auto api = assembly.make_api(node);
     api->keep_only_public_paths();
     const std::lock_guard lock{http_mutex_};
+    node_ = node;
     http_ = std::make_unique<local_http_server>(
         [api](http_request request, const http_reply& reply) {
           api->handle(std::move(request), reply);
@@ -119,6 +140,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   void on_actors_exited() override {
     std::unique_lock lock{http_mutex_};
     const auto ended = std::move(http_);
+    node_ = nullptr;
     lock.unlock();
   }
 
@@ -250,6 +272,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   std::mutex http_mutex_;
   std::unique_ptr<local_http_server> http_;  ///< Null while the node's actors do not run.
+  node_ptr node_;                            ///< Likewise.
 
   std::mutex join_mutex_;
   std::thread callback_thread_;
@@ -269,6 +292,10 @@ embedded_node::embedded_node(std::function<service()> single_service, embedded_n
 
 embedded_node::~embedded_node() {
   stop();
+}
+
+status embedded_node::init() {
+  return runner_->init();
 }
 
 status embedded_node::wait_until_ready(std::chrono::milliseconds timeout) {

@@ -173,7 +173,6 @@ class app_assembly final : public node_assembly {
     // start to nodes that the configuration does not list.
     std::error_code ignored;
     const bool is_founding =
-        !config_.existing &&
         !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
     std::size_t count = 0;
     std::uint64_t key_bytes = 0;
@@ -277,7 +276,7 @@ result<bool> node_runner::prepare(const node_config& node) {
   auto resolved = name_waiter{config_, node, options.style, system_, shutdown_}.wait(
       !options.local, n.assembly->required_peers());
   if (!resolved || !*resolved) return resolved;
-  if (!options.local && config_.nodes.size() == 1) {
+  if (!options.local && config_.auto_init && config_.nodes.size() == 1) {
     const auto found = find_grown_cluster(config_, node, shutdown_.owner().request_descriptor());
     if (!found) return found.error();
     if (shutdown_.is_cancelled_within({})) return false;

@@ -204,9 +204,9 @@ struct cluster_config {
   /// The role of clients that have not logged in: "none", "read", "write" or "operate". Empty if
   /// the key is not set.
   std::string anonymous = {};
-  /// Declares that the cluster already has data. Nodes that find no data then do not bootstrap an
-  /// empty cluster.
-  bool existing = false;
+  /// True if the nodes create the cluster without the command `init`, once all of them run with
+  /// empty directories. In a file, the default is true only if all addresses are loopback.
+  bool auto_init = true;
   /// The heartbeat intervals and timeouts: the defaults that `profile` selects, overridden by the
   /// `[timing]` table.
   understudy::timing timing;

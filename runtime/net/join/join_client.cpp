@@ -192,9 +192,10 @@ result<joined_cluster> commit_join(const endpoint& seed, const join_request& req
 
 status store_membership(live_disk& storage, const std::string& name,
                         const joined_cluster& cluster) {
-  auto stored = claim_directory(storage, cluster.name, name);
-  if (stored && !cluster.id.is_none()) stored = store_cluster_id(storage, cluster.id);
-  return stored ? store_view(storage, cluster.view) : stored;
+  cluster_identity identity;
+  identity.set_id(cluster.id);
+  const auto claimed = claim_directory(storage, cluster.name, name);
+  return claimed ? store_first_view(storage, identity, cluster.view) : claimed;
 }
 
 cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request request,

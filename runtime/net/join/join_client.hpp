@@ -68,7 +68,7 @@ cluster_view refresh_view(live_disk& storage, cluster_view stored, join_request 
 /// @returns a committed view that lists the node with its address, or nullopt.
 std::optional<cluster_view> find_view(join_request request, const std::vector<endpoint>& seeds);
 
-/// Keeps the only node of a configuration file from founding a second cluster after the loss of its
+/// Keeps `auto_init` from creating a second cluster after the only node of a file has lost its
 /// disk. If the data directory is new, listens for 2 s for a node that has joined in the meantime,
 /// and stores that node's view. Returns early if the descriptor `cancel` is readable.
 status find_grown_cluster(const cluster_config& config, const node_config& node, int cancel);

@@ -481,6 +481,17 @@ TEST_F(ReceivedConfig, TakesOnlyAnUnknownServiceFromTheNodesFile) {
   EXPECT_EQ(config->find_service("shop")->partitions, 2u);
 }
 
+TEST_F(ReceivedConfig, IgnoresTheRemovedKeyExistingOnlyInStoredSettings) {
+  const std::string head = "[service.kv]\n[cluster]\nname = 'demo'\n";
+  const std::string node = "[[node]]\nname = 'a'\naddress = '127.0.0.1:1'\ndata = 'a'";
+  view.settings.text = head + "existing = true\n";
+  EXPECT_TRUE(received_config(view, own, schema));
+  EXPECT_THAT(parse_config(view.settings.text + node, "x", schema).error().text,
+              HasSubstr("auto_init = false"));
+  const auto file = parse_config(head + "auto_init = false\n" + node, "x", schema);
+  EXPECT_TRUE(compare_settings(view.settings.text, (*file).shared_settings).empty());
+}
+
 TEST_F(ReceivedConfig, FollowsRatesAtOnceAndNamesTheOtherKeys) {
   const auto users = std::make_shared<user_directory>(nullptr, nullptr, nullptr);
   node_settings settings{*received_config(view, own, schema), {}, users, nullptr};

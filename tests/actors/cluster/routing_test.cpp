@@ -78,15 +78,13 @@ class counter_cluster {
   }
 
   /// Gives `node` a newer view with `edit` applied to the partition's assignment.
-  void edit_view(const std::string& node, const std::function<void(assignment&)>& edit,
-                 bool is_provisional = false) {
+  void edit_view(const std::string& node, const std::function<void(assignment&)>& edit) {
     if (version_ == 0) {
       test::bypass_controller(cluster);
       version_ = cluster.view()->version;
     }
     auto next = *cluster.node(node).context()->view();
     next.version = ++version_;
-    next.is_provisional = is_provisional;
     auto& assigned = next.placements["counter"].partitions[0];
     assigned.version = next.version;
     edit(assigned);
@@ -201,26 +199,9 @@ TEST(PartitionManager, AnOlderViewDoesNotDeleteAReplicaThatHasJustArrived) {
   EXPECT_EQ(run.files_of(node), files);
 }
 
-TEST(PartitionManager, AProvisionalViewStartsNoReplicaOfASubsetAndDeletesNothing) {
-  counter_cluster run;
-  const auto node = run.follower();
-  run.edit_view(
-      node, [](assignment&) {}, /*is_provisional=*/true);
-  run.cluster.advance(1s);
-  EXPECT_FALSE(run.runs_replica(node));
-  const auto rejected = run.start_add(node);
-  EXPECT_EQ(run.await(rejected), -1);
-  EXPECT_THAT(rejected.error_message(), testing::HasSubstr("is waiting for the cluster view"));
-  run.edit_view(
-      node, [](assignment& assigned) { assigned.replicas = {node_id_of("other")}; },
-      /*is_provisional=*/true);
-  run.cluster.advance(1s);
-  EXPECT_THAT(run.files_of(node), testing::Contains("log"));
-}
-
 TEST(PartitionManager, APowerLossInADeletionLeavesAllFilesOrFinishesTheDeletion) {
-  const directory_target removed{.since = 0, .assignment_version = 9, .may_delete = true};
-  const directory_target older{.since = 1, .assignment_version = 1, .may_delete = true};
+  const directory_target removed{.since = 0, .assignment_version = 9};
+  const directory_target older{.since = 1, .assignment_version = 1};
   counter_cluster run;
   auto& node = run.cluster.node(run.follower());
   run.add(run.follower());
@@ -244,7 +225,7 @@ TEST(PartitionManager, APowerLossInADeletionLeavesAllFilesOrFinishesTheDeletion)
 }
 
 TEST(PartitionManager, ADeletionKeepsTheWholeLogUntilItsLossesAreJournaled) {
-  const directory_target removed{.since = 0, .assignment_version = 9, .may_delete = true};
+  const directory_target removed{.since = 0, .assignment_version = 9};
   counter_cluster run;
   auto& node = run.cluster.node(run.follower());
   run.add(run.follower());
@@ -260,7 +241,7 @@ TEST(PartitionManager, ADeletionKeepsTheWholeLogUntilItsLossesAreJournaled) {
 }
 
 TEST(PartitionManager, ADeletionKeepsTheFilesThatARepairHasSetAside) {
-  const directory_target removed{.since = 0, .assignment_version = 9, .may_delete = true};
+  const directory_target removed{.since = 0, .assignment_version = 9};
   sim::disk_image image{sim::random_stream{1}};
   const auto storage = sim::make_disk_port(std::make_shared<sim::disk_access>(image));
   ASSERT_TRUE(quarantine_replica(storage, "counter", quarantine_state::unexamined));

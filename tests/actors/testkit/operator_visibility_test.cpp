@@ -28,10 +28,9 @@ TEST_P(OperatorVisibility, NewClusterReportsTheMissingNodes) {
   cluster.node("c").crash();
   auto early = cluster.client_at("a").call<counter::Get, counter::Total>([](auto) {});
   ASSERT_TRUE(cluster.advance_until([&] { return early.completed(); }, 10s));
-  const std::string reason = "waits for c: a new cluster begins once all nodes were reached";
   EXPECT_EQ(early.outcome(), outcome_kind::rejected);
-  EXPECT_THAT(early.error_message(), HasSubstr(reason));
-  EXPECT_THAT(events(cluster), HasSubstr("a: " + reason));
+  EXPECT_THAT(early.error_message(), HasSubstr("a has no data, and waits for a cluster"));
+  EXPECT_THAT(events(cluster), HasSubstr("waits for a cluster (no reply from c"));
   cluster.node("c").start();
   ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_THAT(events(cluster), HasSubstr("counter begins empty"));

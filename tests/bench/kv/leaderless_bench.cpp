@@ -334,7 +334,7 @@ void start_in_namespaces(process_cluster& cluster, const network_namespaces& net
   const auto replace = [&](const std::string& from, const std::string& to) {
     text.replace(text.find(from), from.size(), to);
   };
-  replace("[cluster]\n", "[cluster]\ninsecure = true\n");
+  replace("[cluster]\n", "[cluster]\ninsecure = true\nauto_init = true\n");
   for (std::size_t i = 1; i <= node_names.size(); ++i)
     replace("address = \"127.0.0.1", "address = \"10.77.0." + std::to_string(i));
   std::ofstream{cluster.config_file()} << text;

@@ -150,7 +150,7 @@ class Machines(Cluster):
 @contextlib.contextmanager
 def running(profile, pattern="leader-follower", partitions=1, tables="", node_settings=None):
     network.shape(round_trip_ms(profile))
-    settings = (f'profile = "{profile}"\ninsecure = true\n[service.kv]\nreplication = "{pattern}"\npartitions = {partitions}\n'
+    settings = (f'profile = "{profile}"\ninsecure = true\nauto_init = true\n[service.kv]\nreplication = "{pattern}"\npartitions = {partitions}\n'
                 f"{tables}\n[timing]\n" + "\n".join(options.timing))
     with Machines(f"{options.bin}/kv", settings, node_settings=node_settings) as cluster:
         for node in NUMBERS:

@@ -126,7 +126,7 @@ TEST(ConfigError, RejectsInvalidPartitionCounts) {
 
 TEST(ConfigError, ReportsTheFirstUnknownKeyOfATable) {
   EXPECT_EQ(parse_error_of("[cluster]\nzz = 1\naa = 2\n"),
-            "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure, existing, "
+            "demo.toml:2: cluster.zz: unknown key; known are name, profile, insecure, auto_init, "
             "users, anonymous, http_hosts or http_origins");
 }
 

@@ -85,6 +85,7 @@ TEST(Config, DefaultsToTheLocalProfileOnlyOnLoopback) {
     ASSERT_TRUE(config) << config.error().text;
     EXPECT_EQ(config->timing.heartbeat, understudy::timing::profile(profile)->heartbeat);
     EXPECT_EQ(understudy::parse_shared_settings(config->shared_settings)->profile, profile);
+    EXPECT_EQ(config->auto_init, config->profile == "local");
   }
 }
 

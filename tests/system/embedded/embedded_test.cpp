@@ -161,6 +161,21 @@ TEST_F(EmbeddedNode, StopsAndStartsAgainWhileEightThreadsCallIt) {
   }
 }
 
+TEST_F(EmbeddedNode, WaitsForInitUnlessAutoInitIsOn) {
+  const auto start_manual = [this](char name) {
+    auto options = options_of(name, "ab");
+    options.config_text.insert(sizeof "[cluster]", "auto_init = false\n");
+    return start(options);
+  };
+  const auto a = start_manual('a'), b = start_manual('b');
+  EXPECT_THAT(b->wait_until_ready(0s).error().text, HasSubstr("run the command init"));
+  EXPECT_TRUE(eventually([&] { return static_cast<bool>(b->init()); }));
+  EXPECT_TRUE(b->call<Item>(visits).wait().done());
+  EXPECT_TRUE(a->init());
+  a->stop();
+  EXPECT_FALSE(a->init());
+}
+
 TEST_F(EmbeddedNode, LeavesTheSignalsLimitsOutputAndMemoryToTheProgram) {
   const auto process_state = [] {
     std::vector<std::uintptr_t> state;

@@ -22,7 +22,7 @@ const std::string tls_keys = "tls = \"certs/${NODE:-a}\"\n";
 /// Returns the file of a StatefulSet. `keys` is added to each [[node]].
 std::string shared_file(const std::string& keys, const std::string& domain = "kv.test") {
   std::string text =
-      "[cluster]\nname = \"pods\"\nprofile = \"lan\"\ninsecure = true\n"
+      "[cluster]\nname = \"pods\"\nprofile = \"lan\"\ninsecure = true\nauto_init = true\n"
       "http_hosts = [\"kv.shop.svc\"]\n[service.kv]\n";
   for (const std::string node : {"a", "b", "c"})
     text +=

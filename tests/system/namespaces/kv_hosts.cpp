@@ -19,7 +19,8 @@ kv_hosts::kv_hosts(const std::string& interface, const std::string& replication,
   directory_ = ::mkdtemp(name.data());
   config_ = directory_ + "/kv.toml";
   std::ofstream file{config_};
-  file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[service.kv]\n"
+  file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\nauto_init = "
+          "true\n\n[service.kv]\n"
        << "failover = \"active-passive\"\nreplication = \"" << replication << "\"\n"
        << "addresses = [\"" << address << "/24\"]\ninterface = \"" << interface << "\"\n\n";
   if (separate_network) net().add_second_switch();

@@ -78,7 +78,7 @@ std::vector<node_program> understudy_system::configure(const std::string& direct
   vip_ = {vip_address, nodes.front().client_address.port};
   const auto config_path = directory + "/cluster.toml";
   std::ofstream out{config_path};
-  out << "[cluster]\nname = \"compare\"\nprofile = \"local\"\ninsecure = true\n\n"
+  out << "[cluster]\nname = \"compare\"\nprofile = \"local\"\ninsecure = true\nauto_init = true\n\n"
       << "[log]\nsegment_bytes = 262144\nsnapshot_bytes = 262144\nretain_bytes = 16777216\n\n"
       << "[service." << service_.name() << "]\nfailover = \""
       << (combo_.uses_vip() ? "active-passive" : "active-active") << "\"\nreplication = \""

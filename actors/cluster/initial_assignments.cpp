@@ -72,12 +72,6 @@ std::vector<node_id> address_holders(const cluster_view& view, std::string_view 
 std::vector<assignment> initial_assignments(const cluster_view& view, std::string_view name,
                                             const cluster_view::placement& group,
                                             std::uint32_t partitions) {
-  // Each node computes this assignment from its own file, and nothing can settle a disagreement
-  // yet. Suppose that only the file of node b gives b a high weight. If weights counted, nodes a
-  // and b would each create a group of one, and commit different views. The assignment therefore
-  // depends only on the names, and the controller then moves the replicas apart by hosts and zones.
-  if (name == metadata_group_name)
-    return rotated_assignments(view, group_size(name, group, view.nodes.size()), partitions);
   if (!group.follows.empty())
     if (const auto holders = address_holders(view, group.follows); !holders.empty())
       return std::vector<assignment>(partitions, {.replicas = holders});

@@ -144,13 +144,11 @@ TEST(Planner, StartsWithAssignmentsThatNeedNoMove) {
   EXPECT_EQ(cluster.distinct(cluster.first(metadata_name), &peer::zone), 3u);
 }
 
-TEST(Planner, StartsTheMetadataGroupOnTheFirstNodesAndThenSpreadsIt) {
+TEST(Planner, SpreadsTheMetadataGroupFromTheStart) {
   planned_cluster cluster{6};
   for (std::size_t i = 0; i < 6; ++i) cluster.view.nodes[i].zone = std::to_string(i / 2);
   cluster.view.nodes[5].weight = 1000;
   cluster.place(metadata_name, {});
-  EXPECT_EQ(cluster.first(metadata_name).replicas, (std::vector{nth(0), nth(1), nth(2)}));
-  cluster.settle();
   EXPECT_EQ(cluster.distinct(cluster.first(metadata_name), &peer::zone), 3u);
 }
 

@@ -17,7 +17,7 @@ takeover_rules::takeover_rules(const group& settings, const group_tracker& view,
       now_(now) {}
 
 const tracked_peer& takeover_rules::state_of(node_id peer) const {
-  static const tracked_peer never_heard;
+  static const auto& never_heard = *new tracked_peer{};
   const auto found = view_.peers.find(peer);
   return found == view_.peers.end() ? never_heard : found->second;
 }

@@ -151,10 +151,10 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
 
 /// Returns the response for a request whose outcome never arrives.
 const http_response& fallback_response(const submit_options& options) {
-  static const auto for_reads = rejected_response(
-      message::Reason::TIMED_OUT, "the node stopped or did not respond in time; retry the request");
-  static const auto for_writes = unknown_response(
-      "the node stopped or did not respond in time; the request may or may not have been executed");
+  static const auto& for_reads = *new auto(rejected_response(
+      message::Reason::TIMED_OUT, "the node stopped or did not respond in time; retry the request"));
+  static const auto& for_writes = *new auto(unknown_response(
+      "the node stopped or did not respond in time; the request may or may not have been executed"));
   return options.read_only ? for_reads : for_writes;
 }
 

@@ -45,7 +45,7 @@ group_configuration initial_configuration(const node_context& node, const group&
 
 /// Returns true if `type` is a message type that the members of a Raft group exchange.
 bool is_group_message(std::uint64_t type) {
-  static const std::array types{
+  static constexpr std::array types{
       capnp::typeId<message::VoteRequest>(),        capnp::typeId<message::VoteReply>(),
       capnp::typeId<message::AppendRequest>(),      capnp::typeId<message::AppendReply>(),
       capnp::typeId<message::SnapshotChunk>(),      capnp::typeId<message::SnapshotReply>(),

@@ -27,7 +27,7 @@ struct key_report {
 };
 
 /// A process runs one command.
-std::vector<key_report> key_reports;
+auto& key_reports = *new std::vector<key_report>;
 
 std::optional<key_report> ask_for_keys(const cluster_config& file, const node_config& node) {
   // Credentials of its own, because OpenSSL fills caches in a shared store at the first handshake.

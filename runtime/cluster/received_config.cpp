@@ -13,7 +13,7 @@ namespace understudy {
 
 namespace {
 
-const std::string received_file = "the cluster's settings";
+const auto& received_file = *new std::string{"the cluster's settings"};
 
 toml::table own_node_table(const own_settings& own) {
   toml::table table{{"name", own.name}};

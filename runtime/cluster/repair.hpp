@@ -35,7 +35,7 @@ struct repair {
 };
 
 /// The name of the file in the data directory, which has the format of a view.
-inline const std::string repair_file = "repair";
+inline const auto& repair_file = *new std::string{"repair"};
 
 /// Returns the stored repair, which is empty if the file is missing or damaged. Blocks.
 inline repair load_repair(disk& storage) {

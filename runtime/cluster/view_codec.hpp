@@ -14,7 +14,7 @@
 
 namespace understudy {
 
-inline const std::string view_file = "cluster-view";
+inline const auto& view_file = *new std::string{"cluster-view"};
 
 /// The maximum number of nodes in a cluster.
 inline constexpr std::size_t cluster_nodes_max = 256;

@@ -20,7 +20,7 @@ toml::table parse_or_empty(const std::string& text) {
 }
 
 std::string settings_text_of(const toml::table& root) {
-  static const std::string no_file;
+  static const auto& no_file = *new std::string{};
   return toml_reader{root, "", no_file}.text_without("node");
 }
 
@@ -57,7 +57,7 @@ config_schema schema_of_tables(const std::string& text) {
 }
 
 result<cluster_config> parse_settings_as(const std::string& text, const config_schema& schema) {
-  static const std::string file = "the settings";
+  static const auto& file = *new std::string("the settings");
   try {
     auto table = toml::parse(text);
     if (table.contains("node"))

@@ -266,7 +266,7 @@ class entry_batch_reader::parser {
 };
 
 const base_vector_set& entry_batch_reader::no_base_vectors() {
-  static const base_vector_set none;
+  static const auto& none = *new base_vector_set{};
   return none;
 }
 

@@ -38,7 +38,7 @@ std::string encode_overwrite_delta(std::string_view value, bool is_put, const ce
 }  // namespace
 
 const merge_plans& request_view::no_plans() {
-  static const merge_plans none;
+  static const auto& none = *new merge_plans{};
   return none;
 }
 

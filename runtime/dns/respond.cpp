@@ -183,7 +183,7 @@ response respond_truncated(packet_bytes packet, std::span<std::uint8_t> out) {
   if (read_query(packet, q) != parse_result::ok) return {};
   response_writer writer{packet, out};
   writer.write_question(q);
-  static const encoded_sections never_fits;
+  static const auto& never_fits = *new encoded_sections{};
   return writer.finish(q, rcode::no_error, &never_fits, 0, true);
 }
 

@@ -76,7 +76,7 @@ void call_state::wait() {
 }
 
 const call_outcome& call_state::result() const {
-  static const call_outcome pending;
+  static const auto& pending = *new call_outcome{};
   return is_complete_ ? result_ : pending;
 }
 

@@ -290,7 +290,7 @@ inline const bool message_use_registration = (uses_messages<State> = true);
 /// Returns the usage of `State`, which the following variables fill like message_use_registration.
 template <class State>
 state_usage& usage_of_state() {
-  static state_usage usage;
+  static auto& usage = *new state_usage{};
   return usage;
 }
 template <class T>

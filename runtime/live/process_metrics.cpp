@@ -10,7 +10,7 @@ namespace understudy {
 
 namespace {
 
-const auto process_started_at = std::chrono::system_clock::now();
+const std::chrono::time_point process_started_at = std::chrono::system_clock::now();
 
 double timeval_seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) / 1e6;

@@ -52,7 +52,7 @@ struct process_budget {
 };
 
 process_budget& the_process_budget() {
-  static process_budget budget;
+  static auto& budget = *new process_budget{};
   return budget;
 }
 

@@ -50,7 +50,7 @@ owned_socket claim_port(std::uint16_t port) {
 
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   static std::mutex mutex;
-  static std::deque<owned_socket> claims;
+  static auto& claims = *new std::deque<owned_socket>{};
   static unsigned next = static_cast<unsigned>(::getpid()) * 997;
   const std::lock_guard lock{mutex};
   std::vector<std::uint16_t> ports;

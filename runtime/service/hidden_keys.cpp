@@ -17,7 +17,7 @@ constexpr std::array<std::string_view, 21> section_names{
     "timer",   "sent",  "request", "row",   "job",     "awaited", "aside"};
 
 std::string_view hidden_prefix(bool is_ordered) {
-  static const std::string prefix = kind_prefix(hidden_kind);
+  static const auto& prefix = *new std::string(kind_prefix(hidden_kind));
   return is_ordered ? ordered_key_prefix : prefix;
 }
 

@@ -131,7 +131,7 @@ std::optional<rejection> reject_for_marker(const char* reason, message::Request:
 }
 
 const service::request_type& import_request_type() {
-  static const service::request_type type{
+  static const auto& type = *new service::request_type{
       .id = capnp::typeId<ImportRecords>(),
       .request = capnp::Schema::from<ImportRecords>(),
       .reply = {},

@@ -130,6 +130,10 @@ struct scratch_segment::memory {
 
 struct scratch_segment::pool {
   static constexpr std::size_t pooled_max = 16;
+  /// exit() destroys the calling thread's pool first, and then globals that may still use messages.
+  static inline thread_local bool is_destroyed = false;
+
+  ~pool() { is_destroyed = true; }
   std::vector<std::unique_ptr<memory>> free;
 };
 
@@ -139,10 +143,10 @@ scratch_segment::pool& scratch_segment::thread_pool() {
 }
 
 scratch_segment::scratch_segment() {
-  auto& free = thread_pool().free;
-  if (free.empty()) {
+  if (pool::is_destroyed || thread_pool().free.empty()) {
     memory_ = std::make_unique<memory>();
   } else {
+    auto& free = thread_pool().free;
     memory_ = std::move(free.back());
     free.pop_back();
   }
@@ -150,6 +154,7 @@ scratch_segment::scratch_segment() {
 
 // MallocMessageBuilder has already zeroed the used part of the buffer, so the buffer can be reused.
 scratch_segment::~scratch_segment() {
+  if (pool::is_destroyed) return;
   auto& free = thread_pool().free;
   if (free.size() < pool::pooled_max) free.push_back(std::move(memory_));
 }

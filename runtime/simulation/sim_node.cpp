@@ -47,7 +47,7 @@ node::node(world& sim, std::size_t index, std::string name, node_program program
 node::~node() = default;
 
 const node_ptr& node::context() const {
-  static const node_ptr none;
+  static const auto& none = *new node_ptr{};
   return incarnation_ ? incarnation_->context : none;
 }
 

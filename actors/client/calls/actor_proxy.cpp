@@ -218,7 +218,7 @@ class actor_proxy final : public node_actor {
 }  // namespace
 
 actor_key actor_proxy_key() {
-  static const auto key = actor_key_of("actor proxy");
+  static const actor_key key = actor_key_of("actor proxy");
   return key;
 }
 

@@ -78,7 +78,7 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
 /// calls. The calls therefore get half of the room, and beyond that each backlog gets an equal
 /// share.
 bool outgoing_calls::exceeds_limits(const call& added) const {
-  static const auto usual_max = singleton_config{}.requests_max;
+  static const std::size_t usual_max = singleton_config{}.requests_max;
   const auto& [count, bytes] = *added.queue;
   if (count > (added.to.singleton ? added.to.singleton->requests_max : usual_max)) return true;
   const auto room = memory_.limit() / 2;

@@ -33,18 +33,18 @@ constexpr std::size_t small_batch_bytes_max = 4u << 10;
 /// Differs from the id of every real user, which has 32 bits.
 constexpr std::uint64_t background_user = UINT64_MAX;
 
-const rejection wait_too_long{
+const auto& wait_too_long = *new rejection{
     message::Reason::OVERLOADED,
     "the node is overloaded: the request would wait too long for its turn; retry later"};
-const rejection too_many_waiting_bytes{
+const auto& too_many_waiting_bytes = *new rejection{
     message::Reason::OVERLOADED,
     "the node is overloaded: the waiting requests have used up their share of memory_max; retry "
     "later"};
-const rejection deadline_passed{
+const auto& deadline_passed = *new rejection{
     message::Reason::OVERLOADED,
     "the node is overloaded: the request did not get its turn within request_timeout_ms; retry "
     "later"};
-const rejection caller_disconnected{
+const auto& caller_disconnected = *new rejection{
     message::Reason::OVERLOADED,
     "the node is overloaded, and the client closed its connection while the request was waiting"};
 

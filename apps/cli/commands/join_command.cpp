@@ -37,7 +37,7 @@ namespace {
 
 /// Holds the private key of an unfinished join, which identifies the attempt. An unclaimed data
 /// directory may contain the directory of the cluster id.
-const std::string join_key_file = std::string{cluster_id_directory} + "/JOINING";
+const auto& join_key_file = *new std::string{std::string{cluster_id_directory} + "/JOINING"};
 
 bool is_existing_file(const std::string& path) {
   std::error_code ignored;

@@ -15,6 +15,8 @@
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/posix/quiet_thread.hpp"
 
+#include <openssl/crypto.h>
+
 #include <future>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -22,6 +24,8 @@
 namespace understudy {
 
 namespace {
+
+thread_local bool is_in_on_log = false;
 
 std::set<std::string> entity_classes_of(const app& application) {
   std::set<std::string> classes;
@@ -66,7 +70,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     node_thread_ = start_thread_without_signals([self] { self->run(); });
     std::unique_lock lock{mutex_};
     changed_.wait(lock, [this] { return was_up_ || phase_ != phase::running; });
-    if (was_up_) return;
+    if (was_up_) return stop_at_exit(self);
     const auto reason = failure_.value_or("the node has stopped");
     lock.unlock();
     stop();
@@ -90,6 +94,14 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     if (callback_thread_.joinable()) callback_thread_.join();
     const std::lock_guard logging{log_mutex_};
     is_log_closed_ = true;  // A stuck node outlives the objects to which on_log refers.
+  }
+
+  /// Like stop(), but also works in the places where a program may call exit(). A handler and
+  /// on_log cannot wait for the node, which waits for them. A forked child has none of its threads.
+  void release() {
+    if (::getpid() != process_) return;
+    if (!calls->is_on_event_loop() && !is_in_on_log) return stop();
+    stop_requested_.notify();
   }
 
   /// Lets the thread of the callbacks outlive a node that one of them has destroyed.
@@ -174,6 +186,26 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
  private:
   enum class phase { running, stuck, ended };
 
+  /// Makes exit() stop `started` before it destroys what the node's threads use, such as the state
+  /// of OpenSSL and the program's globals. exit() cleans up in the reverse order of registration,
+  /// so each node registers once it is up. A destructor would run too late for a global
+  /// std::optional, and never for a local variable.
+  static void stop_at_exit(const std::shared_ptr<runner>& started) {
+    static std::mutex mutex;
+    static auto& nodes = *new std::vector<std::weak_ptr<runner>>;
+    ::OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CRYPTO_STRINGS, nullptr);  // Registers its cleanup.
+    const std::lock_guard lock{mutex};
+    std::erase_if(nodes, [](const auto& each) { return each.expired(); });
+    nodes.push_back(started);
+    std::atexit([] {
+      std::unique_lock taking{mutex};
+      const auto running = std::exchange(nodes, {});
+      taking.unlock();
+      for (const auto& each : running)
+        if (const auto node = each.lock()) node->release();
+    });
+  }
+
   /// A node starts again if the cluster has other settings than the node has assumed.
   void run() {
     program_state::current = &program_;
@@ -243,6 +275,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
 
   void log(severity level, const std::string& line) try {
     const std::lock_guard lock{log_mutex_};
+    const auto restore =
+        kj::defer([was = std::exchange(is_in_on_log, true)] { is_in_on_log = was; });
     if (options_.on_log && !is_log_closed_) options_.on_log(level, config_text_.without_path(line));
   } catch (...) {  // The log is the only place for reporting such an exception.
   }
@@ -253,6 +287,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     changed_.notify_all();
   }
 
+  const pid_t process_ = ::getpid();
   const program_state program_;
   const app_factory make_app_;
   const app application_ = make_app_();
@@ -291,7 +326,7 @@ embedded_node::embedded_node(std::function<service()> single_service, embedded_n
     : embedded_node(single_service_app(std::move(single_service)), std::move(options)) {}
 
 embedded_node::~embedded_node() {
-  stop();
+  runner_->release();
 }
 
 status embedded_node::init() {

@@ -54,7 +54,7 @@ nlohmann::json parse_json(std::string_view text) {
 }
 
 const nlohmann::json& member_of(const nlohmann::json& object, const char* name) {
-  static const nlohmann::json absent;
+  static const auto& absent = *new nlohmann::json{};
   const auto found = object.find(name);
   return found == object.end() ? absent : *found;
 }

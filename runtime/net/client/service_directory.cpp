@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t learned_nodes_max = 256;
 
 const nlohmann::json& array_at(const nlohmann::json& object, const char* name) {
-  static const auto empty = nlohmann::json::array();
+  static const auto& empty = *new auto(nlohmann::json::array());
   const auto& value = member_of(object, name);
   return value.is_array() ? value : empty;
 }

@@ -78,7 +78,7 @@ void http_exchange::abandon() {
 }
 
 const http_response& internal_error_response() {
-  static const auto response = http_error(500, "internal error");
+  static const auto& response = *new auto(http_error(500, "internal error"));
   return response;
 }
 

@@ -38,7 +38,7 @@ kj::AsyncIoContext start_kj_event_loop() {
 }
 
 const kj::HttpHeaderTable& kj_header_table() {
-  static const kj::HttpHeaderTable table;
+  static const auto& table = *new kj::HttpHeaderTable{};
   return table;
 }
 

@@ -23,7 +23,7 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t pem_bytes_max = 1u << 20;
-const std::string issue_time_prefix = "issued at Unix ms ";
+const auto& issue_time_prefix = *new std::string{"issued at Unix ms "};
 
 openssl_ptr<BIO> open_pem_text(const pem_file& file) {
   ERR_clear_error();

@@ -13,7 +13,7 @@ namespace {
 using std::chrono::microseconds;
 
 const std::vector<ip_prefix>& simulated_addresses() {
-  static const std::vector<ip_prefix> addresses{*parse_ip_prefix("10.0.0.100/24")};
+  static const auto& addresses = *new std::vector<ip_prefix>{*parse_ip_prefix("10.0.0.100/24")};
   return addresses;
 }
 

@@ -131,7 +131,7 @@ bool is_copy(const file& handle, std::uint32_t recorded_id) {
 }
 
 status write_zeros(file& target, std::uint64_t from, std::uint64_t to) {
-  static const std::vector<std::byte> zeros(zero_fill_bytes);
+  static const auto& zeros = *new std::vector<std::byte>(zero_fill_bytes);
   while (from < to) {
     auto count = std::min<std::uint64_t>(zeros.size(), to - from);
     auto written = target.write_at(from, std::span{zeros}.first(static_cast<std::size_t>(count)));

@@ -188,8 +188,8 @@ std::unique_ptr<record_cursor> database::open_cursor() {
   rocksdb::ReadOptions options;
   options.snapshot = scan->snapshot;
   options.fill_cache = false;
-  static const std::string end = slot_start_key(state::slot_count);
-  static const rocksdb::Slice bound{end};
+  static const auto& end = *new std::string(slot_start_key(state::slot_count));
+  static const auto& bound = *new rocksdb::Slice{end};
   options.iterate_upper_bound = &bound;
   scan->iterator.reset(db_->NewIterator(options));
   scan->iterator->SeekToFirst();

@@ -37,7 +37,7 @@ status remove_all(disk& storage, const std::string& directory) {
 }  // namespace
 
 engine_ptr memory_engine() {
-  static const engine_ptr engine = std::make_shared<memory_state_engine>();
+  static const auto& engine = *new engine_ptr(std::make_shared<memory_state_engine>());
   return engine;
 }
 

@@ -141,6 +141,38 @@ class EmbeddedNode : public testing::Test {
   const std::vector<std::uint16_t> ports_ = us::free_ports(4);
 };
 
+std::optional<us::embedded_node> global_node;
+
+// Each place runs in a new process, whose static objects have their real order.
+TEST_F(EmbeddedNode, LetsTheProgramExitWhileItWorks) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  const auto exit_under_load = [this](std::optional<us::embedded_node>& node,
+                                      std::string_view place) {
+    auto options = options_of('a', "a", "partitions = 4");
+    static std::atomic<bool> is_log_fatal = false;
+    options.on_log = [](us::severity, const std::string& line) {
+      std::fprintf(stderr, "%s\n", line.c_str());
+      if (is_log_fatal.exchange(false)) std::exit(0);
+    };
+    node.emplace(embedded_app, options);
+    if (!node->wait_until_ready(60s)) std::exit(1);
+    for (std::uint64_t key = 1; key <= 2000; ++key)
+      node->call<Item>(us::ref<tally>{std::to_string(key)},
+                       [](auto item) { item.initPadding(2000); }, {.idempotency_key = key});
+    if (place == "main") std::exit(0);
+    if (place == "callback") node->read(visits).then([](const auto&) { std::exit(0); });
+    is_log_fatal = place == "on_log";
+    if (is_log_fatal) node->call<Ask>(us::ref<desk>{"k"}, [](auto ask) { ask.setText("log"); });
+    for (;;) ::pause();
+  };
+  std::optional<us::embedded_node> local_node;
+  const auto succeeds = testing::ExitedWithCode(0);
+  EXPECT_EXIT(exit_under_load(global_node, "main"), succeeds, "a is shutting down");
+  EXPECT_EXIT(exit_under_load(local_node, "main"), succeeds, "a is shutting down");
+  EXPECT_EXIT(exit_under_load(global_node, "callback"), succeeds, "a is shutting down");
+  EXPECT_EXIT(exit_under_load(global_node, "on_log"), succeeds, "asked by");
+}
+
 TEST_F(EmbeddedNode, StopsAndStartsAgainWhileEightThreadsCallIt) {
   std::atomic<unsigned> done = 0, unknown = 0;
   for (unsigned round = 1; round <= 3; ++round) {

@@ -19,8 +19,12 @@ using namespace std::chrono_literals;
 struct account : us::entity<Account> {
   using requests = us::list<Balance, Spend>;  // Customers send these, through serve().
   using messages = us::list<Credit>;          // Only this program can send a Credit.
+  using tables = us::list<us::table<Event, "events">>;
 
   void on(Credit::Reader credit) {
+    const auto event = us::key(credit.getEvent());
+    if (rows<Event>().contains(event)) return;  // The sender has repeated the webhook.
+    rows<Event>().edit(event);
     edit().setCents(read().getCents() + credit.getCents());
     edit().setCount(read().getCount() + 1);
   }
@@ -50,14 +54,13 @@ bool is_signed(const httplib::Request& request, const std::string& secret) {
   return given.size() == 64 && CRYPTO_memcmp(given.data(), kj::encodeHex(digest).cStr(), 64) == 0;
 }
 
-/// The sender repeats a webhook until the status is below 500. The key makes that safe.
+/// The sender repeats a webhook until the status is below 500. The account ignores a repeat.
 int on_webhook(us::embedded_node& node, const std::string& body) {
   capnp::MallocMessageBuilder memory;
   auto credit = memory.initRoot<Credit>();
-  if (!us::from_json(body, credit)) return 400;
+  if (!us::from_json(body, credit) || credit.getEvent() == 0) return 400;
   const us::ref<account> to{credit.asReader().getCustomer()};
-  const us::submit_options options{.idempotency_key = us::idempotency_key(body), .timeout = 2s};
-  return node.call<Credit>(to, credit.asReader(), options).wait().http_status();
+  return node.call<Credit>(to, credit.asReader(), {.timeout = 2s}).wait().http_status();
 }
 
 /// Passes a request to the node. A login proxy in front of this server sets X-Forwarded-User.

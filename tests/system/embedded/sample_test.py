@@ -47,7 +47,9 @@ with Cluster(sys.argv[1], 'profile = "lan"\n[service.payments]\nreplication = "l
                                                        cwd=cluster.directory, env=os.environ | {"WEBHOOK_SECRET": "secret"})
     pay("abc", 1, "ann")
     assert send("a", "/webhook", b'{"customer":"ann","cents":10}', b"guessed")[0] == 401
-    assert send("a", "/webhook", b'{"customer":"","cents":10}')[0] == 400
+    assert send("a", "/webhook", b'{"event":9,"customer":"","cents":10}')[0] == 400
+    assert send("a", "/webhook", b'{"customer":"ann","cents":10}')[0] == 400  # Without an event, a repeat cannot be told.
+    assert send("a", "/webhook", b'{"cents":10,"customer":"ann","event":1}')[0] == 200  # The id counts, not the text.
     cluster.wait_until_healthy("a")
     cluster.run("lead", "--config", "cluster.toml", "--node", "a", check=True)
     cluster.kill("a")

@@ -98,7 +98,7 @@ class Embedded(Row):
                                                         stderr=log, cwd=self.directory, env=os.environ | {"WEBHOOK_SECRET": "secret"})
 
     def write(self, node, n):
-        body = json.dumps({"event": n, "customer": "ann", "cents": 10}).encode()
+        body = json.dumps({"event": n + 1, "customer": "ann", "cents": 10}).encode()
         port = self.own_ports["a" if node in self.joiners else node]
         signature = {"X-Signature": hmac.new(b"secret", body, "sha256").hexdigest()}
         with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}/webhook", body, signature), timeout=PATIENCE_S):

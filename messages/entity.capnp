@@ -218,6 +218,8 @@ struct Invoke {
   resume @7 :Text;           # If set, runs no handler, and reads the LateReply of the request with this id.
   cancels @8 :Bool;          # With `resume`: cancels the request first, if it is still open.
   pageBytesMax @9 :UInt32;   # Unless 0, a page of a table ends once its rows have this size.
+  findsFirstAttempt @10 :Bool;
+  # If true, runs no handler, and reads the LateReply of the same call under `idempotencyKey`.
 }
 
 struct LateReply {

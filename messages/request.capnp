@@ -100,7 +100,7 @@ struct Request {
   # failover would expose that later change.
   user @7 :UInt32;
   # A hash of the name of the client's user, or 0 for the program's own actors. Each user has a share
-  # of the event loop, of the reserves of full buffers, and of the cache of idempotency keys.
+  # of the event loop, and of the reserves of full buffers.
   flow @8 :UInt32;
   lane @9 :UInt16;
   # While requests wait for a busy node, users take turns, as do the flows of a user and the lanes of
@@ -112,10 +112,12 @@ struct Request {
   # If true, nothing is executed between the preceding request of the same lane and this request.
   retryAgeMillis @12 :UInt32;
   # Leader-follower only. An upper bound on the time since the first attempt under idempotencyKey, or
-  # 0 if this is no retry. A leader that may have forgotten the key replies with preconditionFailed.
+  # 0 if this is no retry. A leader that may have forgotten the key replies with Reason.forgotten.
   trace @13 :Data;
   # The trace_context of a sampled call. Not part of the body, because a retry under the same
   # idempotencyKey belongs to another span, but must count as the same request.
+  endUser @14 :UInt32;
+  # A hash of the name of the end user for whom `user` acts, or 0. See key_owner().
 }
 
 struct CancelRequests {
@@ -152,6 +154,9 @@ enum Reason {
   frozen @17;                # `backup --freeze` has frozen the partition, until an operator unfreezes it.
   restoring @18;             # A restore into the partition has not finished.
   rightsWithdrawn @19;       # Rights have changed while the request waited. It needs a new check.
+  forgotten @20;
+  # With the outcome `unknown`: the service no longer has the outcome of an earlier attempt under the
+  # same idempotency key. This attempt was not executed, and a further one cannot help.
 }
 
 struct ReplyBatch {

@@ -91,6 +91,7 @@ void scope_idempotency_key(execute_request& call, const principal& caller, bool 
   // No user has this name.
   key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
   if (is_public) call.flow.user = request_flow::user_of("");
+  call.flow.end_user = request_flow::end_user_of("", caller.name);
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.

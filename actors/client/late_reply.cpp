@@ -28,18 +28,17 @@ call_outcome outcome_of_late_reply(const std::string& bytes, log_index index) {
 class reply_subscription final : public subscription {
  public:
   reply_subscription(std::string id, std::function<void(call_outcome)> on_end,
-                     std::function<bool()> is_abandoned, bool reads_once)
-      : id_(std::move(id)),
-        on_end_(std::move(on_end)),
-        is_abandoned_(std::move(is_abandoned)),
-        reads_once_(reads_once) {}
+                     std::function<bool()> is_abandoned)
+      : id_(std::move(id)), on_end_(std::move(on_end)), is_abandoned_(std::move(is_abandoned)) {}
 
   bool offer(const std::shared_ptr<const watched_value>& value) override {
     if (is_closed()) return false;
     if (value->is_stale) return true;
     auto result = outcome_of_late_reply(value->bytes, value->index);
-    if (result.kind == outcome_kind::accepted && !reads_once_) return true;
-    if (result.kind == outcome_kind::unknown) result = call_outcome::accepted(id_);
+    if (result.kind == outcome_kind::accepted) return true;
+    if (result.kind == outcome_kind::unknown)
+      result = {outcome_kind::unknown, message::Reason::FORGOTTEN,
+                "the request " + id_ + " was executed, but its reply is no longer kept"};
     std::exchange(on_end_, nullptr)(std::move(result));
     return false;
   }
@@ -49,7 +48,6 @@ class reply_subscription final : public subscription {
   std::string id_;
   std::function<void(call_outcome)> on_end_;
   std::function<bool()> is_abandoned_;
-  bool reads_once_;
 };
 
 }  // namespace
@@ -94,11 +92,10 @@ call_outcome late_reply::unwrap(call_outcome result) const {
 }
 
 start_watch late_reply::wait(const std::string& id, std::function<void(call_outcome)> on_end,
-                             std::function<bool()> is_abandoned, bool reads_once) const {
+                             std::function<bool()> is_abandoned) const {
   read_->getRoot<message::Invoke>().setResume(id);
   return {service_, read_,
-          std::make_shared<reply_subscription>(id, std::move(on_end), std::move(is_abandoned),
-                                               reads_once)};
+          std::make_shared<reply_subscription>(id, std::move(on_end), std::move(is_abandoned))};
 }
 
 }  // namespace understudy

@@ -3,7 +3,7 @@
 ///
 /// The call of a handler with a responder returns a message::LateReply. If the request is still
 /// open, the caller's node watches the record of the reply (actors/entity/watch_hub.hpp). From then
-/// on, the call ends only as done, cancelled or accepted.
+/// on, the call ends as done, cancelled or accepted, unless the reply expires before it is read.
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
@@ -29,11 +29,10 @@ class late_reply {
 
   /// Returns the message that makes the watch hub wait for the reply to the open request `id`.
   /// Call at most once. Both functions run in the hub's context.
-  /// @param on_end receives the reply, `cancelled`, or `accepted` if the reply has already expired.
+  /// @param on_end receives the reply, `cancelled`, or `unknown` if the reply has already expired.
   /// @param is_abandoned returns true once the caller no longer waits.
-  /// @param reads_once ends the wait with `accepted` if the first read finds the request open.
   start_watch wait(const std::string& id, std::function<void(call_outcome)> on_end,
-                   std::function<bool()> is_abandoned, bool reads_once = false) const;
+                   std::function<bool()> is_abandoned) const;
 
  private:
   std::string service_;

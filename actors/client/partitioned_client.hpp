@@ -45,11 +45,17 @@ struct request_flow {
   std::uint16_t lane = 0;  ///< The connection or the key. Only a lane keeps its order.
   /// If true, no other request runs between the previous request and this one.
   bool joins_previous = false;
-  std::uint64_t caller = 0;  ///< The id for partitioned_client::cancel(), or 0 for an actor.
+  std::uint64_t caller = 0;    ///< The id for partitioned_client::cancel(), or 0 for an actor.
+  std::uint32_t end_user = 0;  ///< The result of end_user_of().
 
   /// Returns the value of `user` for the user `name`. Never 0.
   static std::uint32_t user_of(std::string_view name) {
     return static_cast<std::uint32_t>(actor_key_of(name).value) | 1;
+  }
+
+  /// Returns the value of `end_user` if the user `user_name` acts for `caller_name`.
+  static std::uint32_t end_user_of(std::string_view user_name, std::string_view caller_name) {
+    return caller_name == user_name ? 0 : user_of(caller_name);
   }
 
   /// Sets the fields of `request`.
@@ -59,6 +65,7 @@ struct request_flow {
     request.setLane(lane);
     request.setJoinsPrevious(joins_previous);
     request.setCaller(caller);
+    request.setEndUser(end_user);
   }
 };
 

@@ -47,9 +47,10 @@ http_response rejected_response(message::Reason reason, std::string_view text,
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
-  const bool is_bug = reason == message::Reason::INTERNAL_ERROR;
+  const bool is_final =
+      reason == message::Reason::INTERNAL_ERROR || reason == message::Reason::FORGOTTEN;
   return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
-                      is_bug ? name_of(reason) : "timedOut", text);
+                      is_final ? name_of(reason) : "timedOut", text);
 }
 
 }  // namespace understudy

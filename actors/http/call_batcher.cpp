@@ -146,15 +146,18 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
   return {.user = request_flow::user_of(access.user_name()),
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .lane = static_cast<std::uint16_t>(lane),
-          .caller = caller};
+          .caller = caller,
+          .end_user = request_flow::end_user_of(access.user_name(), access.caller().name)};
 }
 
 /// Returns the response for a request whose outcome never arrives.
 const http_response& fallback_response(const submit_options& options) {
-  static const auto& for_reads = *new auto(rejected_response(
-      message::Reason::TIMED_OUT, "the node stopped or did not respond in time; retry the request"));
-  static const auto& for_writes = *new auto(unknown_response(
-      "the node stopped or did not respond in time; the request may or may not have been executed"));
+  static const auto& for_reads = *new auto(
+      rejected_response(message::Reason::TIMED_OUT,
+                        "the node stopped or did not respond in time; retry the request"));
+  static const auto& for_writes =
+      *new auto(unknown_response("the node stopped or did not respond in time; the request may or "
+                                 "may not have been executed"));
   return options.read_only ? for_reads : for_writes;
 }
 
@@ -295,7 +298,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     complete(std::move(done));
   }
 
-  /// Lets the watch hub complete the call. Whatever else happens, the client gets status 202.
+  /// Lets the watch hub complete the call. If that takes too long, the client gets status 202.
   void wait_for_reply(const call& waiting) {
     const auto& open = *waiting.open;
     const auto accepted = accepted_response(service_, open.target, waiting.outcome.id);
@@ -304,21 +307,16 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
         (open.target.wait ? duration{*open.target.wait} : duration{node_->timing.request_timeout});
     const auto rest =
         std::chrono::ceil<std::chrono::milliseconds>(deadline - node_->ports.clock->now());
-    // A retry may have got the replicas' cached outcome, which says "open" even after the reply. So
-    // even a client that does not wait gets one read of the reply.
-    const bool reads_once = rest.count() <= 0;
-    if (reads_once && !open.target.resumed.empty()) return waiting.reply.send(accepted);
-    waiting.reply.start_long_poll(reads_once ? node_->timing.request_timeout / 4 : rest, accepted);
-    const auto on_end = [self = shared_from_this(), waiting, accepted](call_outcome last) {
-      if (last.kind == outcome_kind::accepted) return waiting.reply.send(accepted);
+    if (rest.count() <= 0) return waiting.reply.send(accepted);
+    waiting.reply.start_long_poll(rest, accepted);
+    const auto on_end = [self = shared_from_this(), waiting](call_outcome last) {
       auto done = waiting;
       done.outcome = std::move(last);
       understudy::post(self->gateway_, task{[self, done] { self->complete(done); }});
     };
     understudy::post(node_->registry->find(watch_hub_key()),
-                     open.late.wait(
-                         waiting.outcome.id, on_end,
-                         [reply = waiting.reply] { return reply.is_abandoned(); }, reads_once));
+                     open.late.wait(waiting.outcome.id, on_end,
+                                    [reply = waiting.reply] { return reply.is_abandoned(); }));
   }
 
   void complete(call done) {

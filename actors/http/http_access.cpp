@@ -51,8 +51,10 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
 }
 
 std::shared_ptr<const user> http_access::rights() const {
-  static const auto& unrestricted = *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
-  static const auto& program = *new auto(std::make_shared<const user>(user{.role = user_role::write, .may_impersonate = true}));
+  static const auto& unrestricted =
+      *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
+  static const auto& program = *new auto(
+      std::make_shared<const user>(user{.role = user_role::write, .may_impersonate = true}));
   if (is_program_) return program;
   const auto table = node_->current_users();
   if (!table) return unrestricted;

@@ -47,11 +47,11 @@ constexpr std::string_view openapi_frame = R"json({
       "401": {"description": "The login is missing or wrong."},
       "403": {"description": "The user or the caller may not make this request."},
       "404": {"description": "The entity, or the reply to an accepted request, does not exist."},
-      "412": {"description": "The records do not match If-Match. Nothing has changed."},
+      "412": {"description": "The records do not match If-Match, and nothing has changed. Or, with the outcome unknown, the outcome of an earlier attempt is no longer kept; do not retry."},
       "413": {"description": "The body exceeds 1 MiB."},
       "422": {"description": "The handler has rejected the request, perhaps with a `code` of its own. Nothing has changed."},
       "500": {"description": "The handler has a bug."},
-      "503": {"description": "The request was not executed. Retry it, on any node."},
+      "503": {"description": "This attempt was not executed. Retry it, on any node."},
       "504": {"description": "The outcome is unknown. Retry the request under the same Idempotency-Key."},
       "507": {"description": "The cluster has no memory for the write. Nothing has changed."},
       "default": {"description": "The node refuses the HTTP request itself, for example as too slow (408), compressed (415) or for its large headers (431)."}

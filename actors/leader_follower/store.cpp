@@ -110,7 +110,10 @@ void replica_store::apply(const log_entry& entry) {
     state->apply(changes_, {entry.index, entry.epoch});
   }
   for (auto mark : content.getSessions())
-    sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
+    if (mark.getSession() == all_keys_session.value)
+      sessions.forget_all_keys(content.getCreatedMillis());
+    else
+      sessions.open_or_advance({mark.getSession()}, {mark.getFirstOpen()}, entry.index);
   for (auto outcome : content.getOutcomes())
     sessions.record({outcome.getSession()}, {outcome.getSequence()},
                     std::string{text_of(outcome.getReply())}, entry.index,

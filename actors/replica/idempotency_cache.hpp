@@ -2,17 +2,17 @@
 /// The results of the requests that had an idempotency key, for every replication pattern. Pure: no
 /// actor, no clock. The cache knows no limits; its owner calls expire() and shrink_to().
 ///
-/// All users share the cache. When the cache is full, the user who holds the most bytes loses the
-/// oldest result. A user who floods the cache therefore evicts only own results, unless another
-/// user holds more than an equal share.
+/// All owners (see key_owner()) share the cache. When the cache is full, the owner who holds the
+/// most bytes loses the oldest result, so a flood evicts the flooder's own results. That rule alone
+/// would fail with thousands of owners: whoever added a second result would lose the first one at
+/// once, while day-old results stayed. So if nobody holds a large share, the oldest result goes.
 ///
-/// Invariant: the eviction order depends only on the sizes and times of each user's results, in the
-/// order of insertion. A copy that is filled from for_each() therefore evicts the same results.
+/// Invariant: the eviction order depends only on the sizes and times of each owner's results, in
+/// the order of insertion. A copy that is filled from for_each() therefore evicts the same results.
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <set>
 #include <utility>
@@ -30,17 +30,19 @@ struct idempotency_limits {
 struct idempotency_usage {
   std::size_t bytes = 0;
   std::int64_t oldest_age_ms = 0;  ///< 0 if there is no key.
+  /// The present age of the youngest key that was evicted for lack of memory, or 0 if none was.
+  std::int64_t evicted_age_ms = 0;
 };
 
 template <class Result>
 class idempotency_cache {
  public:
-  /// The memory of a key beside its result: a tree node, a queue item and the allocator's rounding.
-  /// This is no `sizeof`, because replicas on different platforms must count the same bytes.
+  /// The memory of a key beside its result: a tree node and the allocator's rounding. This is no
+  /// `sizeof`, because replicas on different platforms must count the same bytes.
   static constexpr std::size_t overhead_bytes = 120;
 
   struct entry {
-    std::uint32_t user = 0;    ///< See message::Request::user.
+    std::uint32_t owner = 0;   ///< See key_owner().
     std::int64_t time_ms = 0;  ///< The time of the execution.
     std::size_t bytes = 0;     ///< The size of the result.
     Result result;
@@ -49,39 +51,53 @@ class idempotency_cache {
   /// Returns the result for `key`, or null if the key is unknown or was evicted.
   const Result* find(std::uint64_t key) const {
     const auto found = results_.find(key);
-    return found == results_.end() ? nullptr : &found->second;
+    return found == results_.end() ? nullptr : &found->second.result;
   }
 
   /// Stores the result for `key`. Keeps an earlier result for the key.
   void insert(std::uint64_t key, entry added) {
-    if (!results_.try_emplace(key, std::move(added.result)).second) return;
-    auto& share = shares_[added.user];
-    share.keys.push_back(
-        {key, std::max<std::int64_t>(added.time_ms, 0), added.bytes + overhead_bytes});
-    resize_share(added.user, share, share.bytes + share.keys.back().bytes);
+    const auto time_ms = std::max<std::int64_t>(added.time_ms, 0);
+    const auto bytes = added.bytes + overhead_bytes;
+    if (!results_.try_emplace(key, kept_result{std::move(added.result), time_ms, bytes}).second)
+      return;
+    const auto [position, is_new] =
+        shares_.try_emplace(added.owner, owner_share{key, key, time_ms});
+    auto& share = position->second;
+    if (is_new)
+      owners_by_age_.emplace(time_ms, added.owner);
+    else
+      results_.at(std::exchange(share.newest_key, key)).next_key = key;
+    resize_share(added.owner, share, share.bytes + bytes);
   }
 
   /// Evicts the results that are older than `age_ms`. A result never expires before the results
-  /// that its user has inserted earlier. One call evicts a limited number, to keep the turn short.
+  /// that its owner has inserted earlier. One call evicts a limited number, to keep the turn short.
   void expire(std::int64_t now_ms, std::int64_t age_ms) {
     if (now_ms <= age_ms) return;
     constexpr std::size_t evictions_max = 32'768;
     const auto size_min = size() - std::min(size(), evictions_max);
-    for (auto share = shares_.begin(); share != shares_.end() && size() > size_min;)
-      share = share->second.keys.front().time_ms < now_ms - age_ms ? evict_oldest(share)
-                                                                   : std::next(share);
+    while (size() > size_min && owners_by_age_.begin()->first < now_ms - age_ms)
+      evict_oldest(owners_by_age_.begin()->second);
   }
   /// Evicts results until the rest takes at most `bytes_max`.
   void shrink_to(std::size_t bytes_max) {
-    while (bytes_ > bytes_max) evict_oldest(shares_.find(users_by_bytes_.rbegin()->second));
+    while (bytes() > bytes_max) {
+      const auto largest = owners_by_bytes_.rbegin()->second;
+      const auto& share = shares_.at(largest);
+      // One large reply is no flood, and must not evict itself.
+      const bool is_flooding =
+          share.bytes >= bytes_max / large_shares_max && share.oldest_key != share.newest_key;
+      const auto time_ms = evict_oldest(is_flooding ? largest : owners_by_age_.begin()->second);
+      displaced_until_ms_ = std::max(displaced_until_ms_, time_ms);
+    }
   }
 
-  /// Returns false if every result that `user` has inserted since `since_ms` is still present.
+  /// Returns false if every result that `owner` has inserted since `since_ms` is still present.
   /// Requires that the times of the insertions never decrease.
-  bool may_have_evicted(std::uint32_t user, std::int64_t since_ms) const {
+  bool may_have_evicted(std::uint32_t owner, std::int64_t since_ms) const {
     if (evicted_until_ms_ < std::max<std::int64_t>(since_ms, 0)) return false;
-    const auto share = shares_.find(user);
-    return share == shares_.end() || share->second.keys.front().time_ms >= since_ms;
+    const auto share = shares_.find(owner);
+    return share == shares_.end() || share->second.oldest_ms >= since_ms;
   }
   /// Returns the latest time of an evicted result, or -1 if no result was evicted.
   std::int64_t evicted_until_ms() const { return evicted_until_ms_; }
@@ -89,51 +105,78 @@ class idempotency_cache {
 
   std::size_t size() const { return results_.size(); }
   idempotency_usage usage(std::int64_t now_ms) const {
-    auto oldest_ms = now_ms;
-    for (const auto& [user, share] : shares_)
-      oldest_ms = std::min(oldest_ms, share.keys.front().time_ms);
-    return {bytes_, now_ms - oldest_ms};
+    const auto oldest_ms = shares_.empty() ? now_ms : owners_by_age_.begin()->first;
+    return {bytes(), std::max<std::int64_t>(now_ms - oldest_ms, 0),
+            displaced_until_ms_ < 0 ? 0 : std::max<std::int64_t>(now_ms - displaced_until_ms_, 1)};
   }
-  /// Calls `visit(key, time_ms, result)` for each user's results, in the order of insertion.
+  /// Calls `visit(key, time_ms, result)` for each owner's results, in the order of insertion.
   template <class Visit>
   void for_each(Visit visit) const {
-    for (const auto& [user, share] : shares_)
-      for (const auto& each : share.keys) visit(each.key, each.time_ms, results_.at(each.key));
+    for (const auto& [owner, share] : shares_)
+      for (auto key = share.oldest_key;;) {
+        const auto& each = results_.at(key);
+        visit(key, each.time_ms, each.result);
+        if (std::exchange(key, each.next_key) == share.newest_key) break;
+      }
   }
 
  private:
-  struct queued_key {
-    std::uint64_t key;
+  /// The memory of each owner after the first: one node in each of three trees.
+  static constexpr std::size_t owner_bytes = 176;
+  /// A share is large from this fraction of the cache on. A flood thus takes at most that fraction
+  /// from many small owners, and a busy owner among them keeps at least as much.
+  static constexpr std::size_t large_shares_max = 16;
+
+  struct kept_result {
+    Result result;
     std::int64_t time_ms;
     std::size_t bytes;
+    std::uint64_t next_key = 0;  ///< The key that the same owner has inserted next.
   };
-  struct user_share {
+  /// A list of results, which is never empty.
+  struct owner_share {
+    std::uint64_t oldest_key;
+    std::uint64_t newest_key;
+    std::int64_t oldest_ms;
     std::size_t bytes = 0;
-    std::deque<queued_key> keys;  ///< Never empty.
   };
-  using share_iterator = typename std::map<std::uint32_t, user_share>::iterator;
 
-  /// Returns `position`, or the next share if the user has no result left.
-  share_iterator evict_oldest(share_iterator position) {
-    auto& [user, share] = *position;
-    mark_evicted_until(share.keys.front().time_ms);
-    results_.erase(share.keys.front().key);
-    resize_share(user, share, share.bytes - share.keys.front().bytes);
-    share.keys.pop_front();
-    return share.keys.empty() ? shares_.erase(position) : position;
+  std::size_t bytes() const {
+    return shares_.empty() ? 0 : result_bytes_ + (shares_.size() - 1) * owner_bytes;
   }
-  void resize_share(std::uint32_t user, user_share& share, std::size_t bytes) {
-    users_by_bytes_.erase({share.bytes, user});
-    if (bytes > 0) users_by_bytes_.emplace(bytes, user);
-    bytes_ = bytes_ - share.bytes + bytes;
+  /// Returns the time of the evicted result.
+  std::int64_t evict_oldest(std::uint32_t owner) {
+    auto& share = shares_.at(owner);
+    const auto removed = results_.extract(share.oldest_key);
+    const auto& evicted = removed.mapped();
+    mark_evicted_until(evicted.time_ms);
+    owners_by_age_.erase({evicted.time_ms, owner});
+    resize_share(owner, share, share.bytes - evicted.bytes);
+    if (share.bytes == 0) {
+      shares_.erase(owner);
+    } else {
+      share.oldest_key = evicted.next_key;
+      share.oldest_ms = results_.at(evicted.next_key).time_ms;
+      owners_by_age_.emplace(share.oldest_ms, owner);
+    }
+    return evicted.time_ms;
+  }
+  void resize_share(std::uint32_t owner, owner_share& share, std::size_t bytes) {
+    owners_by_bytes_.erase({share.bytes, owner});
+    if (bytes > 0) owners_by_bytes_.emplace(bytes, owner);
+    result_bytes_ = result_bytes_ - share.bytes + bytes;
     share.bytes = bytes;
   }
 
-  std::size_t bytes_ = 0;
+  std::size_t result_bytes_ = 0;
   std::int64_t evicted_until_ms_ = -1;
-  std::map<std::uint64_t, Result> results_;  ///< A tree, because clients choose the keys.
-  std::map<std::uint32_t, user_share> shares_;
-  std::set<std::pair<std::size_t, std::uint32_t>> users_by_bytes_;
+  /// Like `evicted_until_ms_`, but only for shrink_to(). Only the status reads it, so no snapshot
+  /// has it.
+  std::int64_t displaced_until_ms_ = -1;
+  std::map<std::uint64_t, kept_result> results_;  ///< A tree, because clients choose the keys.
+  std::map<std::uint32_t, owner_share> shares_;
+  std::set<std::pair<std::size_t, std::uint32_t>> owners_by_bytes_;
+  std::set<std::pair<std::int64_t, std::uint32_t>> owners_by_age_;  ///< By `oldest_ms`.
 };
 
 }  // namespace understudy

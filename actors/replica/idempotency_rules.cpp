@@ -1,13 +1,36 @@
 #include "actors/replica/idempotency_rules.hpp"
 
 #include "runtime/bytes.hpp"
+#include "runtime/entity/stored_record.hpp"
+#include "runtime/mutants.hpp"
 #include "runtime/storage/state/records_digest.hpp"
+
+#include <capnp/any.h>
+#include <xxhash.h>
 
 #include <algorithm>
 
 #include "messages/entity.capnp.h"
 
 namespace understudy {
+
+namespace {
+
+bool calls_entity(message::Request::Reader request) {
+  return request.getType() == capnp::typeId<message::Invoke>();
+}
+
+/// Returns a copy of `request`, whose message::Invoke `edit` has changed.
+template <class Edit>
+std::unique_ptr<capnp::MessageBuilder> with_edited_call(message::Request::Reader request,
+                                                        Edit edit) {
+  auto copy = std::make_unique<capnp::MallocMessageBuilder>();
+  copy->setRoot(request);
+  edit(copy->getRoot<message::Request>().getBody().getAs<message::Invoke>());
+  return copy;
+}
+
+}  // namespace
 
 idempotency_limits partition_idempotency_limits(const service_config& settings) {
   constexpr std::uint64_t share_bytes_min = 16u << 10;  // About 100 keys.
@@ -34,8 +57,7 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
   try {
     const auto* type = target.find(request.getType());
     const auto declared = type && type->keys_of ? type->keys_of(request.getBody()) : key_set{};
-    const bool calls_entity = request.getType() == capnp::typeId<message::Invoke>();
-    add(calls_entity ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
+    add(calls_entity(request) ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
     add(declared.merge_replies ? "all"
         : declared.partition   ? std::to_string(*declared.partition)
                                : "");
@@ -48,12 +70,53 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
   return digest.value();
 }
 
+std::uint32_t key_owner(message::Request::Reader request) {
+  // The factor keeps an end user from cancelling out a user of the same name.
+  return request.getUser() + (mutant(bug::end_users_share_keys) ? 0 : 2 * request.getEndUser());
+}
+
+std::uint64_t request_fingerprint(message::Request::Reader request) {
+  if (calls_entity(request) && !mutant(bug::retry_with_other_groups_rejected) &&
+      request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0)
+    return request_fingerprint(with_edited_call(request, [](auto call) {
+                                 call.getCaller().initGroups(0);
+                               })->getRoot<message::Request>());
+  const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
+  const auto bytes = words.asBytes();
+  return XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType());
+}
+
+bool is_retry_across_responder_change(message::Request::Reader request, std::uint64_t first) try {
+  const auto as_before = [&](message::Invoke::Builder call) {
+    call.setAcceptsLateReply(!call.getAcceptsLateReply());
+    call.setIdempotencyKey(call.getAcceptsLateReply() ? request.getIdempotencyKey() : 0);
+  };
+  return calls_entity(request) &&
+         request_fingerprint(with_edited_call(request, as_before)->getRoot<message::Request>()) ==
+             first;
+} catch (const kj::Exception&) {
+  return false;  // The body is malformed.
+}
+
+std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::Reader request,
+                                                              std::string_view kept) try {
+  if (!calls_entity(request) || !request.getBody().getAs<message::Invoke>().getAcceptsLateReply() ||
+      mutant(bug::retry_waits_for_expired_reply))
+    return nullptr;
+  const std::string aligned{kept};
+  if (!kept.empty() && !entities::stored_record<message::LateReply> { aligned } -> isOpen())
+    return nullptr;
+  return with_edited_call(request, [](auto call) { call.setFindsFirstAttempt(true); });
+} catch (const kj::Exception&) {
+  return nullptr;  // The body is malformed.
+}
+
 request_reply repeated_reply(request_sequence sequence, std::string_view kept) {
   if (!kept.empty())
     return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, std::string{kept}};
   return {sequence,
           message::Outcome::UNKNOWN,
-          message::Reason::NONE,
+          message::Reason::FORGOTTEN,
           "the request was executed earlier under this Idempotency-Key, but its reply was too "
           "large and was not kept; do not retry",
           {}};

@@ -9,6 +9,7 @@
 #include "actors/replica/replies.hpp"
 
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 namespace understudy {
@@ -25,6 +26,24 @@ idempotency_limits partition_idempotency_limits(const service_config& settings);
 /// the number of partitions.
 std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
 
+/// Returns whose share of the cache the key of `request` takes. Each end user of each user has one.
+std::uint32_t key_owner(message::Request::Reader request);
+
+/// Returns a hash that tells a retry from a different request under the same key. The groups of the
+/// end user do not count, because they may change between two attempts.
+/// Throws kj::Exception if the body is malformed.
+std::uint64_t request_fingerprint(message::Request::Reader request);
+
+/// Returns true if `request` repeats the call with the fingerprint `first`, but an upgrade has
+/// since added or removed the handler's responder. The kept reply then has the wrong type.
+bool is_retry_across_responder_change(message::Request::Reader request, std::uint64_t first);
+
+/// Returns a message::Request that reads the present message::LateReply of the call that `request`
+/// repeats. Returns null if that call cannot have stayed open, or if `kept`, its kept_reply(), is
+/// final.
+std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::Reader request,
+                                                              std::string_view kept);
+
 /// Returns the part of `reply` that is kept for a retry: the whole reply, or nothing if it is too
 /// large. No real reply is empty.
 std::string_view kept_reply(std::string_view reply, const idempotency_limits& limits);
@@ -32,6 +51,12 @@ std::string_view kept_reply(std::string_view reply, const idempotency_limits& li
 /// Returns the answer to a retry, given the kept_reply() of the first execution. Without a reply,
 /// the outcome is `unknown`, because a rejection would promise that the request had no effect.
 request_reply repeated_reply(request_sequence sequence, std::string_view kept);
+
+/// Explains Reason::FORGOTTEN for a request that the entity had kept open, or whose reply has
+/// changed its type.
+inline constexpr const char* lost_reply_text =
+    "the request was executed earlier under this Idempotency-Key, but its reply is no longer kept; "
+    "do not retry";
 
 /// The rejection text for a request whose idempotency key was already used for a different request.
 inline constexpr const char* idempotency_conflict_text =

@@ -29,11 +29,11 @@ reply_cache::request_state reply_cache::state_of(session_id id, request_sequence
 }
 
 reply_cache::verdict reply_cache::check(session_id id, request_sequence sequence) const {
-  static const auto& session_expired = *new cached_reply{
-      message::Outcome::REJECTED,
-      message::Reason::SESSION_EXPIRED,
-      "this node has restarted and no longer knows this client",
-      {}};
+  static const auto& session_expired =
+      *new cached_reply{message::Outcome::REJECTED,
+                        message::Reason::SESSION_EXPIRED,
+                        "this node has restarted and no longer knows this client",
+                        {}};
   switch (state_of(id, sequence)) {
     case request_state::fresh: return {true};
     case request_state::completed: return {false, find(id, sequence)};

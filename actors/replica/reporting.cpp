@@ -52,6 +52,7 @@ void fill_settings(message::ServiceStatus::Builder out, const std::string& servi
 void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_usage& keys) {
   out.setIdempotencyBytes(keys.bytes);
   out.setIdempotencyOldestMillis(static_cast<std::uint64_t>(keys.oldest_age_ms));
+  out.setIdempotencyEvictedAgeMillis(static_cast<std::uint64_t>(keys.evicted_age_ms));
 }
 
 void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,

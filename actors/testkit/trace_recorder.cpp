@@ -20,8 +20,9 @@ std::map<std::uint64_t, std::string> names_of() {
 
 std::string type_name(std::uint64_t type) {
   using namespace message;
-  static const auto& names = *new auto(names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow,
-                                     SubmitBatch, ReplyBatch, OpenSession, SessionOpened>());
+  static const auto& names =
+      *new auto(names_of<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow,
+                         SubmitBatch, ReplyBatch, OpenSession, SessionOpened>());
   const auto it = names.find(type);
   return it != names.end() ? it->second : fmt::format("{:016x}", type);
 }

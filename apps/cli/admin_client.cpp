@@ -71,7 +71,8 @@ result<http_response> call_node(const cluster_config& config, const node_config&
   };
   auto response = call_until_admitted(call, std::min(timeout, config.timing.request_timeout));
   // A new cluster needs a moment after its start to commit its users.
-  static const std::chrono::time_point deadline = std::chrono::steady_clock::now() + std::chrono::seconds{4};
+  static const std::chrono::time_point deadline =
+      std::chrono::steady_clock::now() + std::chrono::seconds{4};
   while (response && response->status == 503 && codes_in(*response).code == users_pending_code &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});

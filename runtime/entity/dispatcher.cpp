@@ -24,6 +24,11 @@ std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   return (key_hash({words.asChars().begin(), words.asChars().size()}) ^ request.getType()) | 1;
 }
 
+/// Returns the id of the request that a call with an idempotency key opens.
+std::string keyed_request_id(message::Invoke::Reader request) {
+  return 'k' + sortable_hex(request.getIdempotencyKey());
+}
+
 /// Returns the message::OpenRequest to which a cancellation or an abandonment refers, if it is
 /// open.
 record_bytes find_by_ticket(const outbox& records, StoredMessage::Reader pending) {
@@ -70,6 +75,11 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   const auto key = text_of(request.getKey());
   detail::check_entity_key(key);
   if (request.hasResume()) return resume(*entity, request, reply.initRoot<message::LateReply>());
+  if (request.getFindsFirstAttempt()) {
+    find_late_reply({.call = request, .fingerprint = fingerprint_of_call(request)},
+                    keyed_request_id(request), reply.initRoot<message::LateReply>());
+    return records_.read_only();
+  }
   if (request.getType() == 0) {
     records_.read_only();
     const stored_record<capnp::AnyPointer> state{
@@ -121,7 +131,7 @@ void dispatcher::call(const target& to, handler_input input, capnp::MessageBuild
   if (!request.getAcceptsLateReply()) return void(run_with(reply));
   auto late = reply.initRoot<message::LateReply>();
   if (request.getIdempotencyKey() != 0) {
-    input.request_id = 'k' + sortable_hex(request.getIdempotencyKey());
+    input.request_id = keyed_request_id(request);
     input.fingerprint = fingerprint_of_call(request);
     if (!mutant(bug::open_request_retry_executed) && find_late_reply(input, input.request_id, late))
       return;

@@ -226,6 +226,9 @@ constexpr finding_kind finding_table[] = {
      "to use or erase them, register the type again"},
     {ROW(work_parked), healthy, "the work for {0} is parked",
      "run `pending unpark {0}` once the cause is fixed"},
+    {ROW(keys_evicted), healthy,
+     "{nodes} {evicts|evict} idempotency keys of {0} within {1} s, so a retry may run twice",
+     "raise idempotency_memory, which the partitions of {0} share equally"},
     {ROW(idle_processes), healthy,
      "the cluster has {0} processes but {1}, so at most {2} of them can run handlers",
      "restore a backup into a cluster with more partitions, or remove processes with `nodes "

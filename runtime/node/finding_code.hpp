@@ -95,6 +95,7 @@ enum class finding_code : unsigned char {
   step_missing_in_upgrade,
   entity_type_missing,
   work_parked,
+  keys_evicted,
   idle_processes,
 };
 

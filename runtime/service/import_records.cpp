@@ -130,6 +130,11 @@ std::optional<rejection> reject_for_marker(const char* reason, message::Request:
       reason};
 }
 
+bool begins_restore(message::Request::Reader request) {
+  return request.getType() == capnp::typeId<ImportRecords>() &&
+         request.getBody().getAs<ImportRecords>().isBegin();
+}
+
 const service::request_type& import_request_type() {
   static const auto& type = *new service::request_type{
       .id = capnp::typeId<ImportRecords>(),

@@ -46,6 +46,9 @@ bool is_marker_reason(std::string_view text);
 /// nullopt if `reason` is null, or if the request is an ImportRecords.
 std::optional<rejection> reject_for_marker(const char* reason, message::Request::Reader request);
 
+/// Returns true if `request`, which has been executed, is the step `begin` of a restore.
+bool begins_restore(message::Request::Reader request);
+
 /// Returns the handler of message::ImportRecords, which every service has.
 const service::request_type& import_request_type();
 

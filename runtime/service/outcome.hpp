@@ -117,7 +117,7 @@ constexpr int http_status_of(outcome_kind kind, message::Reason reason) {
   if (kind == outcome_kind::accepted) return 202;
   if (kind == outcome_kind::cancelled) return 410;
   if (reason == message::Reason::INTERNAL_ERROR) return 500;
-  if (kind == outcome_kind::unknown) return 504;
+  if (kind == outcome_kind::unknown) return reason == message::Reason::FORGOTTEN ? 412 : 504;
   switch (reason) {
     case message::Reason::FAILED: return 422;
     case message::Reason::FORBIDDEN: return 403;

@@ -9,7 +9,7 @@ namespace understudy::raft {
 
 std::string idempotent_outcome::encode() const {
   std::string bytes;
-  put_u32(bytes, user);
+  put_u32(bytes, owner);
   put_u64(bytes, fingerprint);
   return bytes.append(reply);
 }
@@ -56,7 +56,7 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
   if (is_idempotency_session(session)) {
     const auto outcome = idempotent_outcome::decode(reply);
     idempotency_keys_.insert(session.value,
-                             {outcome.user, time_ms, reply.size(), std::move(reply)});
+                             {outcome.owner, time_ms, reply.size(), std::move(reply)});
   } else if (contains(session)) {
     clients_.put(session, sequence, std::move(reply), index.value);
   }
@@ -65,6 +65,11 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
 void client_sessions::trim_keys(std::int64_t time_ms, const idempotency_limits& limits) {
   idempotency_keys_.expire(time_ms, limits.age_ms());
   idempotency_keys_.shrink_to(limits.bytes);
+}
+
+void client_sessions::forget_all_keys(std::int64_t time_ms) {
+  idempotency_keys_ = {};
+  idempotency_keys_.mark_evicted_until(time_ms);
 }
 
 void client_sessions::save(std::string& to) const {
@@ -91,7 +96,7 @@ void client_sessions::save(std::string& to) const {
       });
   // A key without a reply stands for all forgotten keys.
   if (const auto until_ms = idempotency_keys_.evicted_until_ms(); until_ms >= 0)
-    put_session(idempotency_session(1).value, {}, static_cast<std::uint64_t>(until_ms), 0);
+    put_session(all_keys_session.value, {}, static_cast<std::uint64_t>(until_ms), 0);
 }
 
 bool client_sessions::load(std::string_view from) {

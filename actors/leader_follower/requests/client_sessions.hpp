@@ -31,6 +31,9 @@ namespace understudy::raft {
 constexpr session_id idempotency_session(std::uint64_t key) {
   return {key | (std::uint64_t{1} << 63)};
 }
+/// Stands for all keys up to some time, which are forgotten: in a snapshot, and as a session update
+/// in the log entry that begins a restore.
+inline constexpr session_id all_keys_session = idempotency_session(1);
 /// Returns an id for a new session, from the group's time and the client's random `nonce`. Newer
 /// sessions have higher ids.
 ///
@@ -53,8 +56,8 @@ constexpr bool is_idempotency_session(session_id session) {
 struct idempotent_outcome {
   static constexpr request_sequence sequence{1};  ///< The sequence number of the outcome.
 
-  std::uint32_t user = 0;         ///< See message::Request::user.
-  std::uint64_t fingerprint = 0;  ///< Tells a retry from a different request with the same key.
+  std::uint32_t owner = 0;        ///< See key_owner().
+  std::uint64_t fingerprint = 0;  ///< See request_fingerprint().
   std::string_view reply = {};    ///< See kept_reply().
 
   std::string encode() const;
@@ -82,10 +85,14 @@ class client_sessions {
               std::int64_t time_ms = 0);
   /// Forgets the idempotency keys beyond `limits`. Both arguments must come from a log entry.
   void trim_keys(std::int64_t time_ms, const idempotency_limits& limits);
+  /// Forgets all keys, including those of another cluster, up to the time of a log entry. A backup
+  /// has the changes of earlier requests, but not their keys.
+  void forget_all_keys(std::int64_t time_ms);
   idempotency_usage key_usage(std::int64_t now_ms) const { return idempotency_keys_.usage(now_ms); }
-  /// Returns false if the table has every key that `user` has used since the group time `since_ms`.
-  bool may_have_forgotten_key(std::uint32_t user, std::int64_t since_ms) const {
-    return idempotency_keys_.may_have_evicted(user, since_ms);
+  /// Returns false if the table has every key that `owner` has used since the group time
+  /// `since_ms`.
+  bool may_have_forgotten_key(std::uint32_t owner, std::int64_t since_ms) const {
+    return idempotency_keys_.may_have_evicted(owner, since_ms);
   }
 
   std::size_t size() const;

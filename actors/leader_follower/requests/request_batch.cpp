@@ -6,12 +6,12 @@
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/prefetch.hpp"
 #include "runtime/coverage.hpp"
+#include "runtime/entity/stored_record.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/service/outcome.hpp"
 
 #include <capnp/any.h>
-#include <xxhash.h>
 
 #include <algorithm>
 
@@ -47,20 +47,27 @@ bool may_use_disk_reserve(const request_view& view, std::size_t bytes, const bat
          (view.has_changes() || limits.has_spare_reserve);
 }
 
-/// Returns a hash of the request's type and body. See idempotent_outcome::fingerprint.
 std::uint64_t fingerprint_of(message::Request::Reader request) try {
-  const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
-  const auto bytes = words.asBytes();
-  return XXH3_64bits_withSeed(bytes.begin(), bytes.size(), request.getType());
+  return request_fingerprint(request);
 } catch (const kj::Exception&) {
   return 0;  // The body is malformed in a part that the handler did not read.
 }
 
 /// Returns true if the reply depends on the records. A rejection does not, unless the request's
-/// handler has produced the rejection.
+/// handler or precondition has caused the rejection.
 bool observes_state(const request_reply& reply) {
   return reply.outcome == message::Outcome::DONE || is_handler_rejection(reply.reason) ||
-         reply.reason == message::Reason::INTERNAL_ERROR || reply.is_repeated_write;
+         reply.reason == message::Reason::INTERNAL_ERROR ||
+         reply.reason == message::Reason::PRECONDITION_FAILED || reply.is_repeated_write;
+}
+
+/// Returns the reply to a request that this leader does not execute. A retry whose key may be
+/// forgotten is not *rejected*, because an earlier attempt may have run.
+request_reply refusal_reply(request_sequence sequence, rejection cause) {
+  const bool may_have_run =
+      cause.reason == message::Reason::FORGOTTEN && !mutant(bug::forgotten_retry_rejected);
+  return {sequence, may_have_run ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
+          cause.reason, std::move(cause.text), std::move(cause.code)};
 }
 
 /// Returns what `replies` wait for, if the client has asked for `mode`.
@@ -187,8 +194,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   const auto* rejected = mutant(bug::rejected_duplicate_executed)
                              ? nullptr
                              : uncommitted_.rejected().find(session, sequence);
-  if (rejected != nullptr)
-    return {sequence, message::Outcome::REJECTED, rejected->reason, rejected->text, rejected->code};
+  if (rejected != nullptr) return refusal_reply(sequence, *rejected);
   if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
     return {sequence,
             message::Outcome::UNKNOWN,
@@ -197,7 +203,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
             {}};
   const auto key = scoped_idempotency_key(group_.service, request);
   if (key != 0)
-    if (auto cached = find_idempotent_reply(session, key, request)) return *cached;
+    if (auto cached = find_idempotent_reply(session, key, request, limits)) return *cached;
   if (limits.stopping)
     return {.sequence = sequence,
             .outcome = message::Outcome::REDIRECTED,
@@ -213,36 +219,68 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   auto result = run_handler(session, request, next_index, limits, mode);
   if (key != 0 && result.body_ref != nullptr)  // The outcome is logged.
     record_idempotent_reply(key, request, *result.body_ref, next_index);
+  if (result.body_ref != nullptr && begins_restore(request) && !mutant(bug::restore_keeps_keys))
+    uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
 }
 
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
-    session_id session, std::uint64_t key, message::Request::Reader request) {
+    session_id session, std::uint64_t key, message::Request::Reader request,
+    const batch_limits& limits) {
   const auto* stored =
       uncommitted_.find_reply(idempotency_session(key), idempotent_outcome::sequence);
   const request_sequence sequence{request.getSequence()};
   if (stored == nullptr) {
     const std::int64_t age_ms = request.getRetryAgeMillis();
     if (age_ms == 0 || !uncommitted_.committed_sessions().may_have_forgotten_key(
-                           request.getUser(), uncommitted_.clock().earliest_ms(now_ms(), age_ms)))
+                           key_owner(request), uncommitted_.clock().earliest_ms(now_ms(), age_ms)))
       return std::nullopt;
-    return reject(session, sequence,
-                  {message::Reason::PRECONDITION_FAILED,
-                   "the retry was not executed, because the service may have forgotten an earlier "
-                   "attempt: raise idempotency_memory or idempotency_seconds"});
+    rejection forgotten{
+        message::Reason::FORGOTTEN,
+        "the retry was not executed, because the service may have forgotten an earlier "
+        "attempt under this Idempotency-Key; check whether that attempt has run"};
+    const auto lookup = make_late_reply_lookup(request, {});
+    return lookup ? find_late_reply(session, *lookup, std::move(forgotten), limits)
+                  : reject(session, sequence, std::move(forgotten));
   }
   const auto first = idempotent_outcome::decode(*stored);
   if (first.fingerprint != fingerprint_of(request))
-    return reject(session, sequence, {message::Reason::MALFORMED, idempotency_conflict_text});
+    return reject(session, sequence,
+                  is_retry_across_responder_change(request, first.fingerprint)
+                      ? rejection{message::Reason::FORGOTTEN, lost_reply_text}
+                      : rejection{message::Reason::MALFORMED, idempotency_conflict_text});
+  if (const auto lookup = make_late_reply_lookup(request, first.reply))
+    return find_late_reply(session, *lookup, {message::Reason::FORGOTTEN, lost_reply_text}, limits);
   auto reply = repeated_reply(sequence, first.reply);
   reply.is_repeated_write = true;
   return reply;
 }
 
+/// An open request and its reply are records, which last longer or shorter than the key. The kept
+/// reply would say "open" even after the entity has replied and that reply has expired.
+request_batch::reply_type request_batch::find_late_reply(session_id session,
+                                                         capnp::MessageBuilder& lookup,
+                                                         rejection if_missing,
+                                                         const batch_limits& limits) {
+  const auto request = lookup.getRoot<message::Request>().asReader();
+  const request_sequence sequence{request.getSequence()};
+  request_view view{uncommitted_, now_ms(), group_.partition};
+  auto found = execute_within_memory(group_.service, request, view, node_,
+                                     {limits.request_bytes, true}, limits.replied_bytes);
+  if (found.error && found.error->reason == message::Reason::MALFORMED)  // A different request.
+    return reject(session, sequence, std::move(*found.error));
+  if (found.error)
+    return {sequence, message::Outcome::UNKNOWN, found.error->reason, found.error->text, {}};
+  if (entities::stored_record<message::LateReply> { found.reply } -> isMissing())
+    return reject(session, sequence, std::move(if_missing));
+  return {
+      .sequence = sequence, .text = {}, .body = std::move(found.reply), .is_repeated_write = true};
+}
+
 /// Adds the outcome of the key's artificial session to the log entry being built.
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index) {
-  auto bytes = idempotent_outcome{request.getUser(), fingerprint_of(request),
+  auto bytes = idempotent_outcome{key_owner(request), fingerprint_of(request),
                                   kept_reply(reply, group_.limits.idempotency)}
                    .encode();
   bytes_ += bytes.size();
@@ -254,7 +292,7 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
 request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
                                                 rejection cause) {
   uncommitted_.rejected().add(session, sequence, cause);
-  return {sequence, message::Outcome::REJECTED, cause.reason, std::move(cause.text), cause.code};
+  return refusal_reply(sequence, std::move(cause));
 }
 
 request_batch::reply_type request_batch::run_handler(session_id session,

@@ -93,10 +93,14 @@ class request_batch {
   reply_type execute_one(session_id session, message::Request::Reader request,
                          const rejection* refusal, log_index next_index, const batch_limits& limits,
                          acknowledgement mode);
-  /// Returns the stored reply for the scoped idempotency key `key`, or a rejection if the key was
-  /// used for a different request or may have been forgotten. Returns nullopt if the key is new.
+  /// Returns the answer to a request whose scoped idempotency key `key` was used before, or may
+  /// have been. Returns nullopt if the key is new.
   std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,
-                                                  message::Request::Reader request);
+                                                  message::Request::Reader request,
+                                                  const batch_limits& limits);
+  /// Executes `lookup`, a result of make_late_reply_lookup(), and returns the answer to the retry.
+  reply_type find_late_reply(session_id session, capnp::MessageBuilder& lookup,
+                             rejection if_missing, const batch_limits& limits);
   void record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                const std::string& reply, log_index next_index);
   reply_type reject(session_id session, request_sequence sequence, rejection cause);

@@ -14,7 +14,7 @@ void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp
   // A replay of the log may meet a key that expired and was used again. The later use counts.
   if (idempotency_keys_.find(key) != nullptr) expire_keys(written_at.ms());
   outcome stored{{.text = {}, .body = std::string{metadata.reply}}, entry, metadata.fingerprint};
-  idempotency_keys_.insert(key, {metadata.user, written_at.ms(),
+  idempotency_keys_.insert(key, {metadata.owner, written_at.ms(),
                                  sizeof stored + metadata.reply.size(), std::move(stored)});
   idempotency_keys_.shrink_to(limits_.idempotency.bytes);
 }

@@ -11,8 +11,6 @@
 #include "runtime/mutants.hpp"
 #include "runtime/service/import_records.hpp"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -42,13 +40,6 @@ void copy_body(message::Request::Reader request, std::string& into) {
   in_place_builder body{into, request.getBody().targetSize().wordCount + 1};
   body.getRoot<capnp::AnyPointer>().set(request.getBody());
   body.finish();
-}
-
-/// Hashes a request independently of its memory layout.
-std::uint64_t request_fingerprint(message::Request::Reader request) {
-  std::string bytes;
-  copy_body(request, bytes);
-  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), request.getType());
 }
 
 /// Returns true if a retry may execute the request again. `view` is the handler's view.
@@ -313,7 +304,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   idempotency.idempotency_key,
                                   idempotency.fingerprint,
                                   kept_reply(ran.reply, group_.limits.idempotency),
-                                  request.getUser()};
+                                  key_owner(request)};
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);

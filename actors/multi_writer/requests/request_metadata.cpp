@@ -1,5 +1,5 @@
 // Format: session (8 bytes), sequence, type (8 bytes), body, and the number of omitted body bytes.
-// For a request with an idempotency key, the key (8 bytes), fingerprint (8 bytes), reply and user
+// For a request with an idempotency key, the key (8 bytes), fingerprint (8 bytes), reply and owner
 // follow.
 #include "actors/multi_writer/requests/request_metadata.hpp"
 
@@ -34,7 +34,7 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
     read->idempotency_key = in.fixed64();
     read->fingerprint = in.fixed64();
     read->reply = in.text();
-    read->user = static_cast<std::uint32_t>(in.varint());
+    read->owner = static_cast<std::uint32_t>(in.varint());
   }
   if (!in.ok()) read.reset();
   return read;
@@ -57,7 +57,7 @@ std::optional<request_metadata> read_metadata(std::string_view bytes, std::size_
     out.fixed64(metadata.idempotency_key);
     out.fixed64(metadata.fingerprint);
     out.text(metadata.reply);
-    out.varint(metadata.user);
+    out.varint(metadata.owner);
   }
   out.flush();
 }

@@ -78,6 +78,9 @@ class call_result {
   /// Returns true if the receiver's handler has a bug, and threw another exception than `rejected`.
   /// The outcome is rejected for an entity or a service, and unknown for a plain actor.
   bool has_internal_error() const { return result().reason == message::Reason::INTERNAL_ERROR; }
+  /// Returns true if the outcome is unknown, because the service no longer has the outcome of an
+  /// earlier attempt under the same idempotency key. Another retry cannot help.
+  bool forgotten() const { return result().reason == message::Reason::FORGOTTEN; }
   /// Returns the explanation of an outcome other than done.
   const std::string& error_message() const { return result().text; }
   /// Returns the rejected::code() with which the handler has rejected the request, or with which

@@ -13,8 +13,8 @@
 
 namespace understudy {
 
-/// Returns the submit_options::idempotency_key that stands for `text`, such as the id of a form or
-/// of a webhook. The same text in the HTTP header `Idempotency-Key` is the same key. Returns 0,
+/// Returns the submit_options::idempotency_key that stands for `text`, such as the id of a form.
+/// The same text in the HTTP header `Idempotency-Key` is the same key. Returns 0,
 /// which means no key, only for an empty text.
 std::uint64_t idempotency_key(std::string_view text);
 

@@ -95,11 +95,11 @@ std::shared_ptr<line_output> line_output::shared(const drop_notice_function& mak
   static std::mutex mutex;
   static auto& current = *new std::weak_ptr<line_output>;
   [[maybe_unused]] static const bool flushes_at_exit = 0 == std::atexit([] {
-    std::unique_lock lock{mutex};
-    const auto remaining = current.lock();
-    lock.unlock();
-    if (remaining) remaining->flush();
-  });
+                                                         std::unique_lock lock{mutex};
+                                                         const auto remaining = current.lock();
+                                                         lock.unlock();
+                                                         if (remaining) remaining->flush();
+                                                       });
   const std::lock_guard lock{mutex};
   auto found = current.lock();
   if (!found) current = found = std::make_shared<line_output>(make_drop_notice);

@@ -105,7 +105,7 @@ attempt_result interpret_failure(const http_response& response) {
   if (reason_or(Reason::NONE) == Reason::INTERNAL_ERROR)  // Every node has the same bug.
     return {{is_rejected ? outcome_kind::rejected : outcome_kind::unknown, Reason::INTERNAL_ERROR,
              std::move(text)}};
-  if (status == 403 && string_of(member_of(body, "outcome")) == "unknown")
+  if ((status == 403 || status == 412) && string_of(member_of(body, "outcome")) == "unknown")
     return {{outcome_kind::unknown, reason_or(Reason::UNREACHABLE), std::move(text)}};
   if ((status >= 400 && status < 500) || (status == 507 && is_rejected))
     return {

@@ -70,7 +70,8 @@ std::shared_ptr<log_files> acquire_directory(std::shared_ptr<disk> storage, std:
   // includes the logs of all nodes. A disk lives as long as the log_files that refer to the disk,
   // so the disk's address is a unique key.
   static std::mutex mutex;
-  static auto& owned = *new std::map<std::pair<const disk*, std::string>, std::weak_ptr<log_files>>{};
+  static auto& owned =
+      *new std::map<std::pair<const disk*, std::string>, std::weak_ptr<log_files>>{};
   std::lock_guard lock{mutex};
   std::erase_if(owned, [](const auto& entry) { return entry.second.expired(); });
   auto& slot = owned[{storage.get(), directory}];

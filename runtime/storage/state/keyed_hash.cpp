@@ -55,7 +55,8 @@ std::uint64_t siphash(std::uint64_t key0, std::uint64_t key1, std::string_view b
 }
 
 void seed_keyed_hash(random_source& random) {
-  static const auto& secret = *new std::array{random.next(), random.next(), random.next(), random.next()};
+  static const auto& secret =
+      *new std::array{random.next(), random.next(), random.next(), random.next()};
   current_hash_secret.store(secret.data(), std::memory_order_release);
 }
 

@@ -171,6 +171,7 @@ TEST_P(RequestLimits, ForgetAnIdempotencyKeyWithoutFurtherWrites) {
   if (GetParam() == us::replication_pattern::leader_follower) {
     const auto retry = call_pad(cluster, "k", 1, {.idempotency_key = 7, .retry_age_ms = 22'000});
     EXPECT_THAT(retry.error_message(), HasSubstr("may have forgotten"));
+    EXPECT_EQ(retry.outcome(), us::outcome_kind::unknown);
     EXPECT_TRUE(call_pad(cluster, "new", 1, {.idempotency_key = 8, .retry_age_ms = 1}).done());
   }
   EXPECT_EQ(call_pad(cluster, "k", 1, keyed).reply().getSent(), 2u);

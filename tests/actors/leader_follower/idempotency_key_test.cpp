@@ -1,5 +1,7 @@
 // Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
 // revisions, which detect changes of a record.
+#include "actors/replica/idempotency_rules.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "tests/actors/leader_follower/execution_fixture.hpp"
 
 #include <algorithm>
@@ -94,6 +96,36 @@ TEST(ClientSessions, EvictTheKeysOfTheLargestUserAlsoAfterASnapshot) {
     replica->save(results[replica == &loaded]);
   }
   EXPECT_TRUE(results[0] == results[1]);
+}
+
+TEST(ClientSessions, EvictTheOldestKeyAmongManySmallOwners) {
+  client_sessions table;
+  for (std::uint32_t key = 1; key <= 1000; ++key) record_key(table, key, key, 10'000);
+  record_key(table, 1001, 1000, 10'000);
+  record_key(table, 1002, 5000, 1u << 20);
+  EXPECT_FALSE(has_key(table, 1));
+  for (const auto key : {500u, 1000u, 1001u, 1002u}) EXPECT_TRUE(has_key(table, key)) << key;
+  const auto usage = table.key_usage(2000);
+  EXPECT_EQ(usage.evicted_age_ms, usage.oldest_age_ms + 1);
+}
+
+TEST(IdempotencyRules, RecognizeARetryAfterAHandlerHasGainedOrLostItsResponder) {
+  capnp::MallocMessageBuilder memory[3];
+  const auto call = [&](int index, const entities::invoke_parts& parts) {
+    auto request = memory[index].initRoot<message::Request>();
+    request.setType(capnp::typeId<message::Invoke>());
+    request.setIdempotencyKey(7);
+    request.getBody().set(entities::make_invoke(parts)->getRoot<capnp::AnyPointer>().asReader());
+    return request.asReader();
+  };
+  const auto prompt = call(0, {"desk", "k", 1});
+  const auto late = call(
+      1,
+      {.entity = "desk", .key = "k", .type = 1, .accepts_late_reply = true, .idempotency_key = 7});
+  EXPECT_TRUE(is_retry_across_responder_change(late, request_fingerprint(prompt)));
+  EXPECT_TRUE(is_retry_across_responder_change(prompt, request_fingerprint(late)));
+  EXPECT_FALSE(
+      is_retry_across_responder_change(call(2, {"desk", "k", 2}), request_fingerprint(late)));
 }
 
 TEST(ClientSessions, KeepTheAgeOfKeysInASnapshot) {

@@ -252,10 +252,26 @@ std::string audit_tallies(const client_record& record, deployment& cluster, stat
   return {};
 }
 
+/// Repeats `write` with the highest age, which is true in any case. Returns true if it has run.
+static bool runs_again(deployment& restored, const std::string& service, const std::string& key,
+                       const tally_operation& write) {
+  auto& client = restored.client(restored.reachable().front());
+  const submit_options retry{.idempotency_key = write.idempotency_key, .retry_age_ms = UINT32_MAX};
+  const auto amount = tally_history::amount_of(*write.digit);
+  const auto fill = [amount](Add::Builder add) { add.setAmount(amount); };
+  return service == "kv"
+             ? call_kv(client, {"INCRBY", key, std::to_string(amount)}, retry).wait().done()
+             : client.call<Add>(ref<tally>{key}, fill, retry).wait().done();
+}
+
 std::string audit_restored_tallies(const client_record& record, deployment& origin,
                                    deployment& restored, duration time) {
   for (const auto& [name, history] : record.tallies) {
     const auto promised = promises_of(origin, name.first, name.second);
+    if (const auto* write = history.find_keyed_write(time);
+        write != nullptr && promised.pattern == replication_pattern::leader_follower &&
+        runs_again(restored, name.first, name.second, *write))
+      return describe_violation("a retry that states its age has run again", promised, name.second);
     const auto violation =
         history.check_backup(read_tally(restored, name.first, name.second), time, promised);
     if (!violation.empty()) return describe_violation(violation, promised, name.second);

@@ -38,6 +38,7 @@ struct damage {
   bool has_lost_disk = false;
   bool has_grown_files = false;  ///< True once an operator has added nodes to the files.
   bool forgets_keys = false;     ///< See scenario::forgets_keys.
+  bool expires_keys = false;     ///< See scenario::expires_keys.
   /// The nodes that have had a fault of their disk, which may crash an actor.
   std::set<std::string> failing_disks;
   /// By node: the files that were damaged, and those of them that no start has read yet.

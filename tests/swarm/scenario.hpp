@@ -54,6 +54,8 @@ struct scenario {
   bool has_tight_limits = false;
   /// Leaves each Raft group room for about ten idempotency keys, fewer than any setting allows.
   bool forgets_keys = false;
+  /// With `forgets_keys`, lets the keys expire after a second instead.
+  bool expires_keys = false;
   /// Leaves the logs of each node memory for about one unwritten batch while the load lasts.
   bool has_scarce_log_memory = false;
   /// True if faults and commands do not wait until the new cluster is healthy.

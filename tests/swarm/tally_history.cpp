@@ -99,6 +99,13 @@ const tally_operation* tally_history::last_done() const {
   return found;
 }
 
+const tally_operation* tally_history::find_keyed_write(duration time) const {
+  for (const auto& each : operations_)
+    if (each.idempotency_key != 0 && each.outcome == outcome_kind::done && each.completed_at < time)
+      return &each;
+  return nullptr;
+}
+
 bool tally_history::is_retried(const tally_operation& write) const {
   return write.digit && std::ranges::count(operations_, write.digit, &tally_operation::digit) > 1;
 }
@@ -111,10 +118,22 @@ bool tally_history::is_deduplicated(int digit, const tally_promises& promised) c
   auto previous_end = duration::min();
   for (const auto& each : operations_) {
     if (each.digit != digit) continue;
-    if (each.outcome != outcome_kind::done || each.invoked_at <= previous_end) return false;
+    const bool has_ended = each.outcome == outcome_kind::done || each.is_forgotten;
+    if (!has_ended || each.invoked_at <= previous_end) return false;
     previous_end = each.completed_at;
   }
   return promised.has_true_ages;
+}
+
+std::string tally_history::check_retry(const tally_operation& retry,
+                                       const tally_promises& promised) const {
+  if (!is_retried(retry) || !is_deduplicated(*retry.digit, promised)) return {};
+  const auto& first = *std::ranges::find(operations_, retry.digit, &tally_operation::digit);
+  if (!has_lasting_result(first, promised) || !has_lasting_result(retry, promised) ||
+      first.value == retry.value ||
+      executions_in(missable_digits(acknowledgement::quorum, promised), *retry.digit) > 0)
+    return {};
+  return "a retry has not got the first reply" + describe(first) + describe(retry);
 }
 
 std::string tally_history::check_executions(const tally_operation& reader,
@@ -170,6 +189,7 @@ std::string tally_history::check(const tally_promises& promised) const {
     if (auto violation = check_executions(second, promised); !violation.empty()) return violation;
     if (second.digit && executions_in(second.value, *second.digit) == 0)
       return "a write has got the reply of another request" + describe(second);
+    if (auto violation = check_retry(second, promised); !violation.empty()) return violation;
     if (is_retried(second)) continue;  // The reply may be that of an earlier attempt.
     for (const auto& first : operations_)
       if (const auto* rule = find_anomaly(first, second, promised, missable))

@@ -35,6 +35,8 @@ struct tally_operation {
   std::string session_token = {};
   std::string error = {};
   std::string request = {};  ///< As journal_reader::lists() expects it.
+  std::uint64_t idempotency_key = 0;
+  bool is_forgotten = false;  ///< True if the service no longer knew the first attempt's outcome.
 };
 
 /// What a partition still promises after the faults of a run.
@@ -63,6 +65,9 @@ class tally_history {
   /// Returns the newest operation that is done, or null.
   const tally_operation* last_done() const;
 
+  /// Returns a write with an idempotency key that was done before `time`, or null.
+  const tally_operation* find_keyed_write(duration time) const;
+
   /// Returns the first violation among the operations, or an empty string.
   std::string check(const tally_promises& promised) const;
   /// Checks the counter's last `value`, and adds the fate of each acknowledged write to `stats`.
@@ -78,6 +83,7 @@ class tally_history {
                      const tally_promises& promised) const;
   std::string check_values_read(const tally_operation& last, const tally_promises& promised) const;
   std::string check_executions(const tally_operation& reader, const tally_promises& promised) const;
+  std::string check_retry(const tally_operation& retry, const tally_promises& promised) const;
   bool is_deduplicated(int digit, const tally_promises& promised) const;
   bool is_retried(const tally_operation& write) const;
 

@@ -3,6 +3,7 @@
 #include "messages/text.hpp"
 #include "runtime/entity/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
+#include "runtime/users/user_table.hpp"
 
 #include <fmt/ranges.h>
 
@@ -132,8 +133,8 @@ names workload::kinds(const cluster_config& config, bool spans_absence) {
 }
 
 names workload::habits() {
-  return {"rejections",   "exceptions", "slow_handlers", "retries", "levels",  "sessions",
-          "large_values", "hot_key",    "read_backs",    "aimed",   "timeouts"};
+  return {"rejections",   "exceptions", "slow_handlers", "retries", "levels",   "sessions",
+          "large_values", "hot_key",    "read_backs",    "aimed",   "timeouts", "end_users"};
 }
 
 workload::workload(deployment& cluster, const scenario& plan, client_record& record)
@@ -262,8 +263,14 @@ void workload::track(const request& sent, const call_result<Reply>& call, F on_o
       cluster_.world().after({}, [this, sent] {
         cluster_.world().fail("a rejection of " + sent.of->name + " has lost its code");
       });
-    const bool is_impatient = sent.options.timeout > 0ms;
-    if (ended.outcome() == outcome_kind::unknown && !is_impatient && record_.first_unknown.empty())
+    // The clients never reuse a key for another request, and set no precondition.
+    if (ended.rejected() && sent.options.idempotency_key != 0 &&
+        (ended.http_status() == 400 || ended.http_status() == 412))
+      cluster_.world().after({}, [this, text = ended.error_message()] {
+        cluster_.world().fail("a request that may have run under its key is rejected: " + text);
+      });
+    const bool is_excused = sent.options.timeout > 0ms || (plan_.forgets_keys && ended.forgotten());
+    if (ended.outcome() == outcome_kind::unknown && !is_excused && record_.first_unknown.empty())
       record_.first_unknown = fmt::format(
           "{}: {}\nthe request went to {}, and its handler takes {} ms and has the ending {}",
           sent.of->name, ended.error_message(), sent.node, sent.handler_time / 1ms,
@@ -320,6 +327,20 @@ duration workload::draw_retry_delay() {
   return random_.between(0s, plan_.length / (1 << random_.between(2, 14)));
 }
 
+/// Gives `next` an idempotency key, and returns the retry that follows after `delay`.
+workload::request workload::draw_retry(request& next, duration delay) {
+  next.options.idempotency_key = next.id;
+  // One end user sends most requests, and so floods a small cache.
+  if (next.of->group == "shop" && shows("end_users", 0.8))
+    next.options.on_behalf_of = {
+        random_.bernoulli(0.6) ? "bob" : fmt::format("u{}", random_.between(0, 30))};
+  auto retry = next;
+  if (retry.options.on_behalf_of && random_.bernoulli(0.3))
+    retry.options.on_behalf_of->groups = {"promoted"};
+  if (plan_.forgets_keys) retry.options.retry_age_ms = static_cast<std::uint32_t>(delay / 1ms + 1);
+  return retry;
+}
+
 void workload::send_tally_to(const std::string& key, bool is_read, request next) {
   auto& history = record_.tallies[{next.of->group, key}];
   draw_levels(next, *cluster_.config().find_service(next.of->group), is_read);
@@ -335,13 +356,12 @@ void workload::send_tally_to(const std::string& key, bool is_read, request next)
     next.options.timeout =
         std::max(cluster_.config().timing.request_timeout / (1 << random_.between(1, 12)), 1ms);
   if (!is_read && shows("retries", 0.3)) {
-    next.options.idempotency_key = next.id;
     const auto delay = draw_retry_delay();
-    auto later = next;
-    if (plan_.forgets_keys)
-      later.options.retry_age_ms = static_cast<std::uint32_t>(delay / 1ms + 1);
-    // The audits of watches and of background work allow no second execution.
-    if (!plan_.forgets_keys || next.of->group == "kv")
+    const auto later = draw_retry(next, delay);
+    started.idempotency_key = next.id;
+    // The audit of watches allows no second execution.
+    if (!plan_.forgets_keys || next.of->group == "kv" ||
+        std::ranges::count(plan_.work, "watches") == 0)
       send_later(delay, later, [this, key, started](const request& retry) {
         attempt_tally(retry, key, started);
       });
@@ -357,6 +377,7 @@ void workload::attempt_tally(const request& next, const std::string& key, tally_
     op.completed_at = cluster_.world().now();
     op.outcome = *ended.outcome();
     op.error = ended.error_message();
+    op.is_forgotten = ended.forgotten();
     const auto levels = levels_of(next, op.invoked_at);
     op.acknowledge = levels.acknowledge;
     op.reads = levels.reads;
@@ -539,8 +560,11 @@ void workload::send_background(request next) {
     attempt_background(sent, body->getRoot<Start>());
   };
   if (shows("retries", 0.3)) {
-    next.options.idempotency_key = next.id;
-    if (!plan_.forgets_keys) send_later(draw_retry_delay(), next, attempt);
+    const auto delay = draw_retry_delay();
+    const auto later = draw_retry(next, delay);
+    // The audit allows no second execution. An open request prevents one without the key.
+    if (!plan_.forgets_keys || next.of->name == "late_replies" || next.of->name == "steps")
+      send_later(delay, later, attempt);
   }
   attempt(next);
 }
@@ -586,7 +610,7 @@ void workload::cancel_journey(const request& placed) {
     out.setEntity("journey");
     out.setKey(data_of(key));
     out.setType(capnp::typeId<Await>());
-    out.setResume('k' + entities::sortable_hex(placed.id));
+    out.setResume('k' + entities::sortable_hex(idempotency_key_of("", "", key)));
     out.setCancels(true);
   };
   const auto ignore = [](const auto&) {};

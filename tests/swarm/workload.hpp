@@ -99,6 +99,7 @@ class workload {
   bool shows(std::string_view habit, double probability);
   duration draw_arrival();
   duration draw_retry_delay();
+  request draw_retry(request& next, duration delay);
   void draw_levels(request& next, const service_config& service, bool is_read);
   default_levels levels_of(const request& sent, duration invoked_at) const;
   void track_key_writes(const request& sent, const names& words, std::uint64_t token,

@@ -106,8 +106,10 @@ class idempotency_cache {
   std::size_t size() const { return results_.size(); }
   idempotency_usage usage(std::int64_t now_ms) const {
     const auto oldest_ms = shares_.empty() ? now_ms : owners_by_age_.begin()->first;
+    // A clock that has gone back must not make an old eviction look recent for hours.
+    const bool has_displaced = displaced_until_ms_ >= 0 && displaced_until_ms_ <= now_ms;
     return {bytes(), std::max<std::int64_t>(now_ms - oldest_ms, 0),
-            displaced_until_ms_ < 0 ? 0 : std::max<std::int64_t>(now_ms - displaced_until_ms_, 1)};
+            has_displaced ? std::max<std::int64_t>(now_ms - displaced_until_ms_, 1) : 0};
   }
   /// Calls `visit(key, time_ms, result)` for each owner's results, in the order of insertion.
   template <class Visit>

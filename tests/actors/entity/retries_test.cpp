@@ -1,6 +1,7 @@
 // Tests what a repeated request learns about its first attempt, with leader-follower replication.
 #include "tests/actors/entity/backup_cluster.hpp"
 #include "tests/actors/entity/flows.hpp"
+#include "tests/support/simulated_console.hpp"
 
 namespace courier {
 namespace {
@@ -53,6 +54,21 @@ TEST(Retries, SurviveTheFloodOfAnotherEndUser) {
   EXPECT_EQ(cluster.ask(of_ann).reply().getCount(), 1u);
   expect_forgotten(
       cluster.ask({.idempotency_key = 1, .on_behalf_of = {{"bob"}}, .retry_age_ms = 60'000}));
+}
+
+TEST(Retries, HaveAWarningWhileKeysAreEvictedEarly) {
+  for (const std::uint32_t partitions : {1u, 4u}) {
+    desk_cluster cluster{partitions};
+    us::simulated_console console{cluster.world(),
+                                  us::simulated_config("desks", {.partitions = partitions})};
+    const auto names_setting = testing::HasSubstr("raise idempotency_memory");
+    EXPECT_THAT(console.status(), testing::Not(names_setting));
+    cluster.flood("bob");
+    EXPECT_THAT(console.status(), names_setting);
+    cluster.advance(16s);
+    EXPECT_TRUE(cluster.ask({.idempotency_key = 151, .on_behalf_of = {{"bob"}}}).done());
+    EXPECT_THAT(console.status(), testing::Not(names_setting)) << "an old key may leave";
+  }
 }
 
 TEST(Retries, MayNameOtherGroups) {

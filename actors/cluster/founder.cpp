@@ -239,7 +239,8 @@ class founder final : public node_actor {
                            const std::string& coordinator) const {
     const auto own = node().identity->id();
     const cluster_id wanted{request.getProposedId()};
-    if (!is_waiting() || !origin.found_groups.empty() ||
+    // A new id shows that the view agent is storing a first view.
+    if (!is_waiting() || !origin.found_groups.empty() || (own != first_id_ && !is_coordinator()) ||
         (!own.is_none() && !wanted.is_none() && own != wanted))
       return describe_member();
     if (read_names(request.getNodes()) != names_ || coordinator != names_.front())
@@ -264,6 +265,7 @@ class founder final : public node_actor {
   }
 
   const bool auto_init_;
+  const cluster_id first_id_ = node().identity->id();
   std::vector<std::string> names_;  ///< The nodes of the file, sorted, if the node is waiting.
   const time_point logs_from_ = now() + (auto_init_ ? auto_init_log_delay : duration{0});
   std::string logged_;

@@ -256,6 +256,7 @@ void handler_runner::cancel_request(const entity_run& entity, const std::string&
 bool handler_runner::fail_entity(const entity_run& entity, std::string_view reason, bool abandons) {
   const bool has_flow = is_unfinished(summary_of(entity)->getFlow());
   const bool has_requests = summary_of(entity)->getOpenRequests() > 0;
+  if (close_requests_beside_ended_flow(entity, reason)) return true;
   if (has_flow)
     send_continuation(entity,
                       transact(entity, {.runs_no_code = true}, [&](auto& transaction, auto&) {
@@ -265,6 +266,20 @@ bool handler_runner::fail_entity(const entity_run& entity, std::string_view reas
   if (has_requests)
     start_closing_requests(records_, entity.type.name, entity.key, shortened(reason));
   return has_flow || has_requests;
+}
+
+/// A request that the entity has forgotten makes an erase() in finished() throw. Once that request
+/// has ended, a replay of finished() succeeds, and replies to the flow's own request.
+bool handler_runner::close_requests_beside_ended_flow(const entity_run& entity,
+                                                      std::string_view reason) {
+  const auto summary = summary_of(entity);
+  if (summary->getFlow().getDue() != message::Flow::Function::FINISHED) return false;
+  const std::string own = summary->getFlow().getRequest();
+  const bool is_own_open =
+      records_.get(section::request, owner_name(entity.type.name, entity.key) + own).has_value();
+  if (summary->getOpenRequests() == (is_own_open ? 1u : 0u)) return false;
+  start_closing_requests(records_, entity.type.name, entity.key, shortened(reason), own);
+  return true;
 }
 
 /// An earlier step may still await a child that has refused the cancellation by next(). An undo

@@ -76,6 +76,8 @@ class handler_runner {
   /// Returns the number of the function that is due afterwards, or 0.
   std::uint64_t run_function(const entity_run& entity, const function_series& series,
                              bool is_replay);
+  /// Returns false, and does nothing, unless finished() is due and other requests are open.
+  bool close_requests_beside_ended_flow(const entity_run& entity, std::string_view reason);
   void abandon_children(const entity_run& entity, std::string_view reason);
   /// Stores the dead letter of a flow that the function `due_number` has ended, unless `text` is
   /// empty.

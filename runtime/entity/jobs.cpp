@@ -294,7 +294,8 @@ class job_step {
     walk(section::request, owner_at(stored_.getSender()), job_step_items_max / 32,
          [&](const std::string& name) {
            if (const stored_message request{records_.get(section::request, name)};
-               request.exists() && precedes_job(*request))
+               request.exists() && precedes_job(*request) &&
+               request->getRequest().getId() != stored_.getName())
              handlers_.close_request(stored_.getSender(), request->getRequest().getId(),
                                      stored_.getFailure().cStr());
          });
@@ -384,11 +385,12 @@ void start_cancelling(outbox& records, Job::Kind kind, std::uint64_t step,
 }
 
 void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
-                            const std::string& reason) {
+                            const std::string& reason, const std::string& spared) {
   put_job(records, "close/" + owner_name(entity, key), Job::Kind::CLOSE_REQUESTS,
           records.records().now_ms(), [&](auto job) {
             set_address(job.initSender(), {records.environment().service_name(), entity}, key);
             job.setFailure(reason);
+            if (!spared.empty()) job.setName(spared);
           });
 }
 

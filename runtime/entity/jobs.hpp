@@ -48,9 +48,9 @@ bool end_broadcast(outbox& records, std::string_view id);
 /// the last position.
 void start_cancelling(outbox& records, message::Job::Kind kind, std::uint64_t step,
                       const outbox::message_filler& fill);
-/// Cancels the requests that an entity holds open now.
+/// Cancels the requests that an entity holds open now, except the one with the id `spared`.
 void start_closing_requests(outbox& records, std::string_view entity, std::string_view key,
-                            const std::string& reason);
+                            const std::string& reason, const std::string& spared = {});
 /// Appends `pending` to the messages that wait for its receiver alone.
 void set_aside(outbox& records, message::StoredMessage::Reader pending);
 void start_parking_effects(outbox& records);

@@ -558,6 +558,59 @@ TEST_F(Steps, ThatAnUpgradeInsertsAreUndoneOnlyIfTheyHaveRun) {
       HasSubstr("\"inserted\", which this version of the program lacks"));
 }
 
+/// Replies only to the request that starts its flow, and erases itself in the end.
+struct forgetful : us::steps<forgetful, Notes> {
+  using requests = us::list<Ask, Release>;
+  static auto plan() { return std::array{step{"wait", &forgetful::begin}}; }
+  void on(Ask::Reader, us::responder<Notes> client) {
+    if (exists()) return;
+    edit().setText(client.id());
+    start_steps();
+  }
+  void begin() { wait(); }
+  void on(Release::Reader) { next(); }
+  void finished(const us::ending&) {
+    reply<Notes>(read().getText()).setText("shipped");
+    erase();
+  }
+};
+
+TEST(ForgottenRequest, IsEndedByAnOperatorWhileTheFlowKeepsItsCaller) {
+  us::simulated_cluster cluster{{.nodes = 1},
+                                [] { return us::service{"flows"}.add<forgetful>("it"); }};
+  cluster.allow_failure("while requests are open");
+  ASSERT_TRUE(cluster.wait_for_leader());
+  auto& client = cluster.client_at("a");
+  const us::ref<forgetful> it{"k"};
+  const auto own = client.call<Ask>(it);
+  const auto forgotten = client.call<Ask>(it);
+  ASSERT_TRUE(client.call<Release>(it).wait().done());
+  const auto fail = [&] {
+    return client
+        .call<us::message::OperatorRequest, us::message::OperatorReply>(
+            us::service_ref{"flows"},
+            [](auto request) {
+              request.initFail().setEntity("it");
+              request.getFail().setKey(us::data_of("k"));
+            })
+        .wait();
+  };
+  const auto submit = [&](auto fill) {
+    return client
+        .call<us::message::OutboxRequest, us::message::OutboxReply>(us::service_ref{"flows"}, fill)
+        .wait();
+  };
+  EXPECT_TRUE(fail().done());
+  EXPECT_EQ(forgotten.wait().outcome(), us::outcome_kind::cancelled);
+  EXPECT_THAT(fail().error_message(), HasSubstr("only waits for its finished()"));
+  const auto letters = submit([](auto request) { request.setListDeadLetters(""); });
+  ASSERT_EQ(letters.reply().getIds().size(), 1u);
+  EXPECT_TRUE(submit([&](auto request) {
+                request.setReplayDeadLetter(letters.reply().getIds()[0]);
+              }).done());
+  EXPECT_EQ(own.wait().reply().getText(), "shipped");
+}
+
 // -- Parking
 
 using Parking = one_partition;

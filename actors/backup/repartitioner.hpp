@@ -19,6 +19,7 @@
 /// first pass over the file, the *survey*, therefore collects these facts. It takes 16 bytes of
 /// memory for each table and deadline.
 
+#include <understudy/error.hpp>
 #include <understudy/service.hpp>
 
 #include "actors/backup/channel_plan.hpp"

@@ -65,6 +65,7 @@ struct StoredMessage {
   trace @36 :Data;           # The trace_context of the span that has sent this work, if it is sampled.
   process @37 :UInt32;       # Identifies the process that has put the message into its channel, or is 0. See inbox.hpp.
   hasCrashed @38 :Bool;      # For a dead letter: true if the work has crashed two nodes.
+  isBroughtForward @39 :Bool;  # For an effect: true from an operator's `pending retry` until the next failure.
 
   enum Purpose {
     work @0;                 # For a handler of the program.

@@ -8,8 +8,8 @@ $Cxx.namespace("understudy::message");
 
 struct OperatorRequest {
   partition @0 :UInt32;
-  cursor @1 :Data;           # For listKeys and findWork: the cursor of the previous reply, or empty.
-  countMax @2 :UInt32;       # For listKeys and findWork: the maximum number of results.
+  cursor @1 :Data;           # For listKeys, findWork and retry: the cursor of the previous reply, or empty.
+  countMax @2 :UInt32;       # For listKeys, findWork and retry: the maximum number of results.
   union {
     summarize @3 :Void;
     listKeys :group {
@@ -38,6 +38,7 @@ struct OperatorRequest {
       reason @20 :Text;
       abandons @21 :Bool;
     }
+    retry @22 :Entity.ParkRule;        # Makes the selected effects that have failed due, and returns them.
   }
 }
 

@@ -27,6 +27,7 @@ struct queue_progress {
   std::uint64_t waiting = 0;    ///< The items that have not had their turn.
   std::string awaiting_entity;  ///< The entity type that has awaited the ended items, or empty.
   duration service_time{0};     ///< For how long these items have held their slots, in total.
+  std::uint64_t slots = 0;      ///< See flow_allowance::slots.
 };
 
 class backlog_meter {
@@ -44,7 +45,8 @@ class backlog_meter {
     const auto service_time = (service_time_sum_ += progress.service_time) /
                               static_cast<std::int64_t>(done_sum_ += progress.done);
     // Half of the request_scheduler's bound on a standing queue, since a flow waits repeatedly.
-    const auto wait_max = std::max<duration>(request_timeout / 20, service_time);
+    const duration short_wait = request_timeout / 20;
+    const auto wait_max = std::max(short_wait, service_time);
     if (now - since_ < wait_max) return;
 
     const bool has_waited = std::exchange(has_waited_, false);
@@ -57,7 +59,8 @@ class backlog_meter {
     // The queue shows a correction late, so correcting the whole error would overshoot.
     for (const auto& entity : entities_)
       admission.set(entity, name,
-                    {(target - length) / 2 / std::ssize(entities_), *overloaded_until_});
+                    {(target - length) / 2 / std::ssize(entities_), *overloaded_until_,
+                     progress.slots, short_wait, now});
   }
 
  private:

@@ -25,10 +25,6 @@ constexpr duration effect_lease = 5s;
 /// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
 constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
-std::int64_t monotonic_ms(time_point time) {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
-}
-
 /// Returns why this version of the program cannot run the effect `pending`, or an empty string.
 std::string reason_to_postpone(const detail::handler_info* handler,
                                message::StoredMessage::Reader pending) {
@@ -124,35 +120,95 @@ const detail::receiver_info* effect_runner::find_effect(const std::string& desti
   return found != nullptr && found->kind == detail::receiver_kind::effect ? found : nullptr;
 }
 
-std::optional<time_point> effect_runner::start_due(std::uint32_t partition) {
-  const auto now_ms = monotonic_ms(relay_.now());
-  std::vector<std::string> names;
-  std::optional<std::int64_t> next_ms;
+template <class F>
+void effect_runner::with_queue(std::uint32_t partition, std::string_view destination, F f) const {
   owner_.index.with(partition, [&](partition_work& work) {
-    for (auto& [destination, queue] : work.effects) {
-      const auto* info = find_effect(destination);
-      const auto limit = info == nullptr ? 1 : info->concurrency;
-      auto& count = active_counts_[destination];
-      for (auto& name : queue.due(now_ms, limit - count)) {
-        queue.postpone(name, now_ms + effect_lease / 1ms);
-        if (!active_
-                 .emplace(effect_id{partition, name}, active_effect{relay_.now(), work.generation})
-                 .second)
-          continue;
-        ++count;
-        names.push_back(std::move(name));
-      }
-      if (count < limit)
-        next_ms = std::min(next_ms.value_or(INT64_MAX), std::max(now_ms, *queue.next_wake_ms()));
-    }
+    if (const auto queue = work.effects.find(destination); queue != work.effects.end())
+      f(queue->second);
   });
-  for (auto first = names.begin(); first != names.end();) {
-    const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
-    fetch(partition, {std::exchange(first, last), last});
+}
+
+std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
+  bool favors_retries = retries == first_attempts || mutant(bug::turns_ignore_running_attempts)
+                            ? last == effect_line::first_attempts
+                            : retries < first_attempts;
+  if (mutant(bug::retries_starve)) favors_retries = false;
+  if (mutant(bug::first_attempts_starve)) favors_retries = true;
+  if (favors_retries) return {effect_line::retries, effect_line::first_attempts};
+  return {effect_line::first_attempts, effect_line::retries};
+}
+
+time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions) {
+  const auto now = relay_.now();
+  auto next = time_point::max();
+  std::erase_if(paused_until_, [now](const auto& each) { return each.second <= now; });
+  std::map<std::string, std::vector<std::uint32_t>> senders;  // By destination.
+  for (const auto partition : partitions) {
+    if (const auto pause = paused_until_.find(partition); pause != paused_until_.end()) {
+      next = std::min(next, pause->second);
+      continue;
+    }
+    owner_.index.with(partition, [&](partition_work& work) {
+      for (auto& [destination, queue] : work.effects) {
+        queue.wake(now);
+        senders[destination].push_back(partition);
+      }
+    });
   }
+  std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
+  for (const auto& [destination, from] : senders) {
+    const auto* info = find_effect(destination);
+    const auto limit = info == nullptr ? 1 : info->concurrency;
+    const auto& used = slots_[destination];
+    while (used.first_attempts + used.retries < limit) {
+      auto id = claim_slot(destination, from);
+      if (!id) break;
+      claimed[id->first].push_back(std::move(id->second));
+    }
+    if (used.first_attempts + used.retries == limit) continue;
+    for (const auto partition : from)
+      with_queue(partition, destination,
+                 [&](const effect_queue& queue) { next = std::min(next, queue.next_wake()); });
+  }
+  for (const auto& [partition, names] : claimed)
+    for (auto first = names.begin(); first != names.end();) {
+      const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
+      fetch(partition, {std::exchange(first, last), last});
+    }
   schedule_report();
-  if (!next_ms) return std::nullopt;
-  return time_point{std::chrono::milliseconds{*next_ms}};
+  return next;
+}
+
+std::optional<effect_runner::effect_id> effect_runner::claim_slot(
+    const std::string& destination, const std::vector<std::uint32_t>& partitions) {
+  auto& used = slots_.at(destination);
+  for (const auto line : used.turns())
+    while (auto id = find_head(destination, line, partitions)) {
+      hold(*id, effect_lease);
+      if (active_.contains(*id)) continue;  // The attempt has outlasted its lease.
+      const auto generation =
+          owner_.index.with(id->first, [](const partition_work& work) { return work.generation; });
+      active_.emplace(*id, active_effect{relay_.now(), generation, line});
+      ++used.of(line);
+      used.last = line;
+      return id;
+    }
+  return std::nullopt;
+}
+
+std::optional<effect_runner::effect_id> effect_runner::find_head(
+    const std::string& destination, effect_line line,
+    const std::vector<std::uint32_t>& partitions) const {
+  std::optional<effect_id> found;
+  std::int64_t rank = 0;
+  for (const auto partition : partitions)
+    with_queue(partition, destination, [&](const effect_queue& queue) {
+      auto head = queue.front(line);
+      if (!head || (found && head->rank >= rank)) return;
+      rank = head->rank;
+      found.emplace(partition, std::move(head->name));
+    });
+  return found;
 }
 
 void effect_runner::schedule_report() {
@@ -180,8 +236,8 @@ void effect_runner::schedule_report() {
 void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
   if (report.getPartition() >= owner_.partitions || mutant(bug::running_effects_ignored)) return;
   for (const auto name : report.getNames())
-    postpone({report.getPartition(), std::string{text_of(name)}},
-             relay_.node().timing.heartbeat_timeout);
+    hold({report.getPartition(), std::string{text_of(name)}},
+         relay_.node().timing.heartbeat_timeout);
 }
 
 /// Reads the records through the replication protocol, so a deposed leader starts no more effects.
@@ -193,12 +249,11 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
         for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(names[i]));
       },
       [this, partition, names](const outbox_reply* reply) {
+        if (reply == nullptr) paused_until_[partition] = relay_.now() + effect_backoff_min;
         for (unsigned i = 0; i < names.size(); ++i) {
           const effect_id id{partition, names[i]};
-          if (reply == nullptr)
-            release(id, effect_backoff_min);
-          else if (i >= (*reply)->getRecords().size())
-            release(id, {});  // The batch was full.
+          if (reply == nullptr || i >= (*reply)->getRecords().size())
+            release(id, {});  // The fetch has failed, or the batch was full.
           else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
             release(id, effect_lease);  // Another node has finished the effect.
           else
@@ -217,16 +272,17 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   if (info != nullptr) started->handler = info->find(pending->getType());
   if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
     client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
-    return release(id, effect_lease);
+    return defer(id, now_ms, effect_lease);
   }
   // The job that abandons the effect is due, but may be late.
-  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms) return release(id, 1s);
+  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
+    return defer(id, now_ms, 1s);
   // A new leader waits for the rest of the delay, but only once, since a clock may have gone back.
   if (const auto rest_ms =
           pending->getRetryAtMillis() - std::max(now_ms, pending->getFailedMillis());
-      rest_ms > 0 && failures_[id] < pending->getAttempts()) {
+      rest_ms > 0 && !pending->getIsBroughtForward() && failures_[id] < pending->getAttempts()) {
     failures_[id] = pending->getAttempts();
-    return release(id, rest_ms * 1ms);
+    return back_off(id, pending->getAttempts(), now_ms, rest_ms * 1ms);
   }
   started->now_ms = now_ms;
   auto& active = active_.at(id);
@@ -237,7 +293,7 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
   const auto work = effect_work(owner_, id.first, id.second);
   switch (host->crashes().verdict(work)) {
-    case crash_verdict::wait: return release(id, 1s);
+    case crash_verdict::wait: return defer(id, now_ms, 1s);
     case crash_verdict::park:
       started->result = attempt::result_kind::crashed;
       return finish(id, started);
@@ -290,21 +346,36 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
                              return is_pending(id) ||
                                     has_failing_effects(effect_destination(id.second));
                            });
+  commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay,
+                 [this, id, ended, delay, is_last](bool is_committed) {
+                   if (!is_committed && is_last && is_pending(id))
+                     return relay_.after(effect_backoff_min,
+                                         [this, id, ended] { retry(id, ended); });
+                   failures_.erase(id);
+                   if (!is_committed) failures_[id] = ended->number;
+                   back_off(id, ended->number, ended->now_ms + ended->length / 1ms, delay);
+                 });
+}
+
+/// An operator can see and shorten only a committed delay. If the commit fails, as on a full disk,
+/// it is therefore repeated for as long as a long delay lasts.
+void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
+                                   const std::string& error, time_point retry_at,
+                                   std::function<void(bool)> then) {
   client_.submit(
       id.first,
       [&](auto request) {
         auto failure = request.initFailEffect();
         failure.setKey(data_of(id.second));
-        failure.setAttempt(ended->number);
-        failure.setDelayMillis(detail::delay_ms(delay));
-        failure.setFailure(shortened(ended->content));
+        failure.setAttempt(number);
+        failure.setDelayMillis(detail::delay_ms(retry_at - relay_.now()));
+        failure.setFailure(error);
       },
-      [this, id, ended, delay, is_last](const outbox_reply* reply) {
-        if (reply == nullptr && is_last && is_pending(id))
-          return relay_.after(effect_backoff_min, [this, id, ended] { retry(id, ended); });
-        failures_.erase(id);
-        if (reply == nullptr) failures_[id] = ended->number;
-        release(id, delay);
+      [=, this](const outbox_reply* reply) {
+        if (reply == nullptr && relay_.now() + effect_backoff_max < retry_at && is_pending(id))
+          relay_.after(effect_backoff_max,
+                       [=, this] { commit_failure(id, number, error, retry_at, [](bool) {}); });
+        then(reply != nullptr);
       });
 }
 
@@ -342,49 +413,58 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 
 void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
   const std::string destination{effect_destination(id.second)};
-  const std::size_t slots = find_effect(destination)->concurrency;
+  const std::uint64_t slots = find_effect(destination)->concurrency;
   owner_.index.with(id.first, [&](partition_work& work) {
-    const auto queue = work.effects.find(destination);
-    const auto count =
-        queue == work.effects.end() ? 0 : queue->second.size() - queue->second.failed_count();
+    const auto count = work.queue_length(destination);
     const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
-    meters_[{id.first, destination}].on_progress(
-        destination,
-        {1, count - std::min(count, slots), awaiting, relay_.now() - active_.at(id).fetched_at},
-        relay_.now(), relay_.node().timing.request_timeout, work.admission);
+    meters_[{id.first, destination}].on_progress(destination,
+                                                 {1, count - std::min(count, slots), awaiting,
+                                                  relay_.now() - active_.at(id).fetched_at, slots},
+                                                 relay_.now(), relay_.node().timing.request_timeout,
+                                                 work.admission);
   });
 }
 
 void effect_runner::release(const effect_id& id, duration delay) {
+  --slots_.find(effect_destination(id.second))->second.of(active_.at(id).line);
   active_.erase(id);
-  --active_counts_.find(effect_destination(id.second))->second;
-  postpone(id, delay);
+  hold(id, delay);
   wake_();
 }
 
-void effect_runner::postpone(const effect_id& id, duration delay) {
-  owner_.index.with(id.first, [&](partition_work& work) {
-    if (const auto queue = work.effects.find(effect_destination(id.second));
-        queue != work.effects.end())
-      queue->second.postpone(id.second, monotonic_ms(relay_.now() + delay));
+void effect_runner::defer(const effect_id& id, std::int64_t now_ms, duration delay) {
+  release(id, delay);
+  with_queue(id.first, effect_destination(id.second), [&](effect_queue& queue) {
+    queue.defer(id.second, now_ms + delay / 1ms, relay_.now() + delay);
   });
+}
+
+void effect_runner::back_off(const effect_id& id, std::uint32_t number, std::int64_t now_ms,
+                             duration delay) {
+  release(id, delay);
+  with_queue(id.first, effect_destination(id.second), [&](effect_queue& queue) {
+    queue.back_off(id.second, number, now_ms + delay / 1ms, relay_.now() + delay);
+  });
+}
+
+void effect_runner::hold(const effect_id& id, duration delay) {
+  with_queue(id.first, effect_destination(id.second),
+             [&](effect_queue& queue) { queue.hold(id.second, relay_.now() + delay); });
 }
 
 bool effect_runner::is_pending(const effect_id& id) const {
-  return owner_.index.with(id.first, [&](const partition_work& work) {
-    const auto queue = work.effects.find(effect_destination(id.second));
-    return queue != work.effects.end() && queue->second.contains(id.second);
-  });
+  bool is_found = false;
+  with_queue(id.first, effect_destination(id.second),
+             [&](const effect_queue& queue) { is_found = queue.contains(id.second); });
+  return is_found;
 }
 
 bool effect_runner::has_failing_effects(std::string_view destination) const {
-  const auto has_failed = [&](const partition_work& work) {
-    const auto queue = work.effects.find(destination);
-    return queue != work.effects.end() && queue->second.failed_count() > 0;
-  };
-  for (std::uint32_t partition = 0; partition < owner_.partitions; ++partition)
-    if (owner_.index.with(partition, has_failed)) return true;
-  return false;
+  bool is_found = false;
+  for (std::uint32_t partition = 0; partition < owner_.partitions && !is_found; ++partition)
+    with_queue(partition, destination,
+               [&](const effect_queue& queue) { is_found = queue.has_failures(); });
+  return is_found;
 }
 
 /// Only the index that showed the effect can tell. A replica that has moved away or is reloading
@@ -407,6 +487,11 @@ void effect_runner::tick() {
                            std::string{effect_destination(id.second)} + " for " + effect.sender +
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
+  std::erase_if(meters_, [this](const auto& each) {
+    return owner_.index.with(each.first.first, [&](const partition_work& work) {
+      return work.queue_length(each.first.second) == 0;
+    });
+  });
 }
 
 }  // namespace understudy::entities

@@ -453,8 +453,9 @@ class relay final : public node_actor {
     owner_.is_relay_waking = false;
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
+    std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
-      // Rotates, so that the partitions share the slots for effects.
+      // Rotates, so that the partitions share the room for requests.
       const auto partition = static_cast<std::uint32_t>((number + i) % owner_.partitions);
       rebuild_index(partition);
       if (!owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); }) ||
@@ -462,8 +463,9 @@ class relay final : public node_actor {
         continue;
       partitions_[partition].channels.start();
       partitions_[partition].timers.start();
-      start_effects(partition);
+      driven.push_back(partition);
     }
+    start_effects(std::move(driven));
   }
 
   /// Runs once per second.
@@ -607,11 +609,17 @@ class relay final : public node_actor {
 
   /// Starts the effects that are due. A new driver first waits for the previous driver's report of
   /// its running effects.
-  void start_effects(std::uint32_t partition) {
+  void start_effects(std::vector<std::uint32_t> driven) {
     if (node().entity_host->effects_deadline().load() != time_point{}) return;  // The node stops.
-    const auto start_at = *partitions_[partition].driver_since + node().timing.election_timeout_min;
-    if (const auto next = now() < start_at ? start_at : effects_.start_due(partition))
-      pacer_.wake_at(*next);
+    std::erase_if(driven, [this](std::uint32_t partition) {
+      const auto start_at =
+          *partitions_[partition].driver_since + node().timing.election_timeout_min;
+      if (now() >= start_at) return false;
+      pacer_.wake_at(start_at);
+      return true;
+    });
+    if (const auto next = effects_.start_due(driven); next != time_point::max())
+      pacer_.wake_at(next);
   }
 
   /// Starts a graceful shutdown, which pass() ends once the running effects are committed.

@@ -164,6 +164,8 @@ std::vector<route> work_routes() {
        {{"type"}, {"key"}, boolean_parameter("discard")}},
       {"POST", "/api/v1/pending/{service}/{receiver}/unpark", operate, unpark_work,
        {{"type"}, {"key"}}},
+      {"POST", "/api/v1/pending/{service}/{receiver}/retry", operate, retry_effects,
+       {{"type"}, {"key"}, {"cursor"}, page_limit}},
       {"GET", "/api/v1/dead-letters/{service}", operate, list_dead_letters, {{"cursor"}}},
       {"POST", "/api/v1/dead-letters/{service}/{id}/replay", operate, replay_dead_letter},
       {"POST", "/api/v1/dead-letters/{service}/{id}/discard", operate, discard_dead_letter},

@@ -136,6 +136,9 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
 
   void continue_page(std::size_t place, const std::string& cursor, std::uint32_t room) {
     submit(place, cursor, room, [this, place, room](const call_outcome& result) {
+      if (result.kind != outcome_kind::done && may_have_written_)
+        return reply_.send(
+            unknown_response(result.text + "; repeat the request to complete it", result.reason));
       if (result.kind != outcome_kind::done)
         return reply_.send(rejected_response(result.reason, result.text));
       const auto page = replies_.back().open();
@@ -160,8 +163,9 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     submit_options options{.read_only = request.which() <= OperatorRequest::INSPECT};
     if (!options.read_only && !service->is_multi_writer)
       options.acknowledge = acknowledgement::quorum;
-    const auto callback = [self = shared_from_this(), service,
+    const auto callback = [self = shared_from_this(), service, is_write = !options.read_only,
                            then = std::move(then)](call_outcome result) {
+      self->may_have_written_ |= is_write && result.kind != outcome_kind::rejected;
       if (result.kind == outcome_kind::done)
         self->replies_.push_back({service, std::move(result.reply)});
       then(result);
@@ -184,6 +188,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   std::vector<std::pair<const hosted_service*, std::uint32_t>> places_;
   std::vector<partition_reply> replies_;
   bool tolerates_failures_ = false;
+  bool may_have_written_ = false;
   std::size_t waiting_ = 0;              ///< The requests of the current burst without an outcome.
   std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
   std::string failure_;                  ///< Describes the first partition that has failed.
@@ -354,6 +359,7 @@ class operator_call {
 
   void list_pending() const { if_receiver_exists(&operator_call::find_work); }
   void park() const { if_receiver_exists(&operator_call::set_rule); }
+  void retry() const { if_receiver_exists(&operator_call::retry_effects); }
 
   void unpark() const {
     const auto fill = [write = rule()](auto step) { write(step.initUnpark()); };
@@ -476,7 +482,8 @@ class operator_call {
     page(round(host_.find_service(call_.names[0]), fill, key_list));
   }
 
-  void find_work() const {
+  /// Responds with the work that the partitions return for `fill`.
+  void page_of_work(operator_filler fill) const {
     const auto write = [&host = host_](const std::vector<partition_reply>& replies,
                                        const std::string& cursor) {
       return make_json<message::PendingList>([&](message::PendingList::Builder out) {
@@ -486,8 +493,19 @@ class operator_call {
         if (!cursor.empty()) out.setCursor(cursor);
       });
     };
-    page(round(
-        nullptr, [fill = rule()](auto step) { fill(step.initFindWork().initRule()); }, write));
+    page(round(nullptr, std::move(fill), write));
+  }
+
+  void find_work() const {
+    page_of_work([fill = rule()](auto step) { fill(step.initFindWork().initRule()); });
+  }
+
+  void retry_effects() const {
+    if (const auto* found = find_receiver(); found && found->kind != detail::receiver_kind::effect)
+      throw rejected{found->name +
+                     " is an entity type, and only effects are retried; name an effect that "
+                     "`pending list` shows"};
+    page_of_work([fill = rule()](auto step) { fill(step.initRetry()); });
   }
 
   void set_rule() const {
@@ -535,6 +553,10 @@ void list_pending_work(const routed_request& call) {
 
 void park_work(const routed_request& call) {
   operator_call::run(call, &operator_call::park);
+}
+
+void retry_effects(const routed_request& call) {
+  operator_call::run(call, &operator_call::retry);
 }
 
 void unpark_work(const routed_request& call) {

@@ -1,6 +1,6 @@
 #pragma once
-/// The paths of the HTTP API that list, inspect and fail entities, park pending work, and broadcast
-/// a message. docs/reference/commands.md lists the paths.
+/// The paths of the HTTP API that list, inspect and fail entities, park or retry pending work, and
+/// broadcast a message. docs/reference/commands.md lists the paths.
 ///
 /// A handler sends an OperatorRequest (runtime/entity/inspection.hpp) to all partitions at once, or
 /// to one partition after another until a page is full. The node keeps no state between pages.
@@ -18,6 +18,7 @@ void cancel_broadcast(const routed_request& call);
 void summarize_pending_work(const routed_request& call);
 void list_pending_work(const routed_request& call);
 void park_work(const routed_request& call);
+void retry_effects(const routed_request& call);
 void unpark_work(const routed_request& call);
 
 }  // namespace understudy

@@ -268,18 +268,22 @@ void add_entities_command(command_parser& parser, entities_options& options) {
 
 void add_pending_command(command_parser& parser, entities_options& options) {
   auto* command = parser.add_command_with_actions(
-      "pending", "List or park pending messages, timers and effects", options.action);
+      "pending", "List, park or retry pending messages, timers and effects", options.action);
   auto* list = parser.add_action(command, "list",
                                  "List the work of a receiver, or the totals and the rules");
   list->add_flag("--json", options.json, "Print JSON, including the messages");
   auto* park = parser.add_action(command, "park", "End the matching work, until `pending unpark`");
   park->add_flag("--discard", options.discard, "Leave no dead letters");
   park->footer("Parked work becomes a dead letter, or a failed answer if its sender awaits one.");
-  for (auto* each :
-       {list, park, parser.add_action(command, "unpark", "Remove a rule of `pending park`")}) {
-    parser.add_words(each, options.words,
-                     "[SERVICE] RECEIVER [TYPE], where RECEIVER is an entity type or an effect",
-                     each == list ? 0 : 1, 3);
+  auto* unpark = parser.add_action(command, "unpark", "Remove a rule of `pending park`");
+  auto* retry =
+      parser.add_action(command, "retry", "Make the next attempt of failed effects due now");
+  for (auto* each : {list, park, unpark, retry}) {
+    parser.add_words(
+        each, options.words,
+        each == retry ? "[SERVICE] EFFECT [TYPE]"
+                      : "[SERVICE] RECEIVER [TYPE], where RECEIVER is an entity type or an effect",
+        each == list ? 0 : 1, 3);
     each->add_option("--key", options.key,
                      "Only work for this entity, or the effects that it has sent")
         ->needs("WORDS");

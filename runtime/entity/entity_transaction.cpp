@@ -2,6 +2,7 @@
 
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/jobs.hpp"
+#include "runtime/entity/stored_work.hpp"
 #include "runtime/entity/work_spans.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/service/record_kinds.hpp"

@@ -95,6 +95,7 @@ class operator_step {
         view_.use_reserve();
         return reply_.setHasExisted(end_broadcast(records_, request.getCancelBroadcast().cStr()));
       case OperatorRequest::FAIL: return fail(request.getFail());
+      case OperatorRequest::RETRY: return retry(request);
     }
     throw rejected{"this node does not know the operator's request; finish the upgrade"};
   }
@@ -218,7 +219,7 @@ class operator_step {
          names = next_names(part, owners, after))
       for (auto& name : names) {
         if (++examined_ > examined_records_max || examined_bytes_ > examined_bytes_max ||
-            results_ == count_max_)
+            results_ == count_max_ || dispatcher_.is_batch_full())
           return false;
         const stored_record<Record> work{part == section::sent
                                              ? records_.get(section::effect, effect_of_sent(name))
@@ -310,6 +311,19 @@ class operator_step {
       });
     set_keys(found_keys_);
     set_work();
+  }
+
+  void retry(OperatorRequest::Reader request) {
+    const auto visit = [&](section part, const std::string& name, StoredMessage::Reader work) {
+      const auto effect = effect_of_sent(name);
+      return matches(request.getRetry(), work) && dispatcher_.effects().bring_forward(effect) &&
+             add_work(part, name, *stored_message{records_.get(section::effect, effect)});
+    };
+    auto after = split_cursor(request.getCursor()).second;
+    if (!search(section::sent, "", after, visit)) reply_.setCursor(data_of("0 " + after));
+    set_work();
+    // The attempts will free the space of their effects.
+    records_.written_bytes() > 0 ? view_.use_reserve() : view_.read_only();
   }
 
   // -- One entity

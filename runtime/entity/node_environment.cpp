@@ -120,8 +120,10 @@ std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity
 
 bool node_environment::admits_request(const std::string& entity) const {
   const auto now = host_.node().ports.clock->now();
-  return owner_.index.with(partition_,
-                           [&](auto& work) { return work.admission.admits(entity, now); });
+  return owner_.index.with(partition_, [&](partition_work& work) {
+    return work.admission.admits(entity, now,
+                                 [&](std::string_view queue) { return work.queue_length(queue); });
+  });
 }
 
 void node_environment::count_opened_request(const std::string& entity) {

@@ -61,11 +61,29 @@ void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader at
   if (!mutant(bug::attempts_not_committed) || is_last)
     outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
                   changed.setAttempts(attempt.getAttempt());
+                  changed.setIsBroughtForward(false);
                   changed.setFailure(shortened(attempt.getFailure().cStr()));
                   changed.setFailedMillis(outbox_.records().now_ms());
                   changed.setRetryAtMillis(outbox_.records().now_ms() + attempt.getDelayMillis());
                 }));
   if (is_last) abandon(name, fmt::format("the effect has failed {} times", attempt.getAttempt()));
+}
+
+/// An effect that is due by its record is marked too, because the relay measures the delay on its
+/// own clock, and still waits after the wall clocks have jumped. With several writers, however,
+/// that write could conflict with the end of a running attempt, and bring the effect back.
+bool pending_effects::bring_forward(std::string_view name) {
+  const stored_message pending{outbox_.get(section::effect, name)};
+  if (pending->getAttempts() == 0) return false;
+  const auto now_ms = outbox_.records().now_ms();
+  if (pending->getIsBroughtForward() ||
+      (environment_.is_multi_writer() && pending->getRetryAtMillis() <= now_ms))
+    return true;
+  outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
+                changed.setRetryAtMillis(std::min(changed.getRetryAtMillis(), now_ms));
+                changed.setIsBroughtForward(true);
+              }));
+  return true;
 }
 
 void pending_effects::abandon(std::string_view name, std::string_view reason) {

@@ -20,6 +20,9 @@ class pending_effects {
   bool start_attempt(std::string_view name);
   /// Records a failed attempt, and abandons the effect if that attempt was its last.
   void fail_attempt(message::OutboxRequest::FailEffect::Reader attempt);
+  /// Makes the next attempt of an effect that has failed due now, for an operator.
+  /// @returns false if the effect has ended, or has not failed yet.
+  bool bring_forward(std::string_view name);
   /// Ends the effect with its reply or its rejection.
   void finish(message::OutboxRequest::FinishEffect::Reader result);
   /// Ends the effect without a result.

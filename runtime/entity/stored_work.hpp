@@ -13,7 +13,8 @@
 /// |              |                | hasInternalError, answeredEffectId, childFlow                |
 /// | timer        | timer          | envelope, marks, dueMillis; number is 0                      |
 /// | effect       | effect         | as a message, and effectId, dueMillis (the deadline),        |
-/// |              |                | attempts, failure, failedMillis, retryAtMillis               |
+/// |              |                | attempts, failure, failedMillis, retryAtMillis,              |
+/// |              |                | isBroughtForward                                             |
 /// | open request | request        | those of the message or call, and request, replyType,        |
 /// |              |                | isCancelled, childFlow                                       |
 /// | kept reply   | reply          | type, request, answer, replyType, errorCode                  |
@@ -57,6 +58,16 @@ inline bool is_effect(message::StoredMessage::Reader work) {
 
 inline bool is_answer_of_effect(message::StoredMessage::Reader work) {
   return work.hasAnsweredEffectId();
+}
+
+/// Returns the kind of a record of the sections message, timer, effect, request, aside or dead.
+/// Ignores the purpose of the record.
+inline work_kind kind_of(message::StoredMessage::Reader work) {
+  return work.hasRequest()       ? work_kind::request
+         : is_answer(work)       ? work_kind::answer
+         : is_effect(work)       ? work_kind::effect
+         : work.getNumber() == 0 ? work_kind::timer
+                                 : work_kind::message;
 }
 
 /// Returns true for the answer of a compensation that has not succeeded.

@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <limits>
 #include <span>
 
 namespace understudy::entities {
@@ -54,19 +53,17 @@ void update_kept_reply(partition_work& work, std::string_view name,
   if (!value) return work.timers.erase(scheduled);
   ++work.kept_replies;
   const auto created_ms = stored_message(*value)->getCreatedMillis();
-  work.timers.put(scheduled, created_ms + retention_ms, created_ms, name.size() + value->size());
+  work.timers.put(scheduled, created_ms + retention_ms, name.size() + value->size());
   work.latest_timer_set_ms = std::max(work.latest_timer_set_ms, created_ms);
 }
 
 void update_effect(partition_work& work, std::string_view name,
-                   std::optional<std::string_view> value) {
+                   std::optional<std::string_view> value, std::int64_t arrival) {
   const auto queue = work.effects.try_emplace(std::string{effect_destination(name)}).first;
-  if (!value)
+  if (value)
+    queue->second.put(name, *stored_message{*value}, value->size(), arrival);
+  else
     queue->second.erase(name);
-  else if (!queue->second.contains(name))  // The commit of a failed attempt keeps the backoff.
-    queue->second.put(name, std::numeric_limits<std::int64_t>::min(),
-                      stored_message(*value)->getCreatedMillis(), value->size());
-  if (value && stored_message(*value)->getAttempts() > 0) queue->second.mark_failed(name);
   if (queue->second.size() == 0) work.effects.erase(queue);
 }
 
@@ -80,12 +77,10 @@ void update_tally(work_tally& tally, const hidden_key& key, std::optional<std::s
 
 }  // namespace
 
-void schedule::put(std::string_view name, std::int64_t due_ms, std::int64_t created_ms,
-                   std::size_t bytes) {
+void schedule::put(std::string_view name, std::int64_t due_ms, std::size_t bytes) {
   erase(name);
   const auto added =
-      items_.emplace(name, item{due_ms, due_ms, created_ms, static_cast<std::uint32_t>(bytes)})
-          .first;
+      items_.emplace(name, item{due_ms, due_ms, static_cast<std::uint32_t>(bytes)}).first;
   queue_.emplace(due_ms, added->first);
   bytes_ += bytes;
 }
@@ -95,12 +90,7 @@ void schedule::erase(std::string_view name) {
   if (found == items_.end()) return;
   queue_.erase({found->second.wake_ms, name});
   bytes_ -= found->second.bytes;
-  failed_count_ -= found->second.has_failed;
   items_.erase(found);
-}
-
-void schedule::mark_failed(std::string_view name) {
-  failed_count_ += !std::exchange(items_.find(name)->second.has_failed, true);
 }
 
 void schedule::postpone(std::string_view name, std::int64_t until_ms) {
@@ -134,6 +124,13 @@ std::vector<std::string> schedule::queue_heads(std::string_view prefix,
 
 std::optional<std::int64_t> schedule::next_wake_ms() const {
   return queue_.empty() ? std::nullopt : std::optional{queue_.begin()->first};
+}
+
+std::uint64_t partition_work::queue_length(std::string_view queue) const {
+  if (const auto effect = effects.find(queue); effect != effects.end())
+    return effect->second.first_attempt_count();
+  const auto channel = channels.find(queue);
+  return channel == channels.end() ? 0 : channel->second.count;
 }
 
 void work_index::reset(std::uint32_t partition) {
@@ -214,7 +211,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       return value.has_value();
     case section::effect:
       update_tally(work.tally, key, value);
-      update_effect(work, key.name, value);
+      update_effect(work, key.name, value, ++effect_updates_);
       return true;
     case section::aside:
       update_tally(work.tally, key, value);
@@ -331,9 +328,8 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
   const std::span all{partitions_};
   for (const auto& work : partition ? all.subspan(*partition, 1) : all) {
     for (const auto& [name, backlog] : work.channels) add(backlog);
-    // The name of an effect record starts with the time of the send.
     for (const auto& [name, queue] : work.effects)
-      add({queue.size(), queue.bytes(), queue.first_created_ms()});
+      add({queue.size(), queue.bytes(), queue.oldest_ms()});
     if (const auto aside = work.aside.sum_of_types(); aside.count > 0)
       add({aside.count, aside.bytes, aside.oldest_ms});
     work.flows.add_to(total.flows);

@@ -10,6 +10,7 @@
 /// The index says where to look, and each request of the relay checks the records again. Only the
 /// recent messages of a leader are taken as they are; see work_index::next_messages(). Thread-safe.
 
+#include "runtime/entity/effect_queue.hpp"
 #include "runtime/entity/flows/flow_admission.hpp"
 #include "runtime/entity/flows/flow_tally.hpp"
 #include "runtime/entity/work_tally.hpp"
@@ -33,13 +34,10 @@ namespace understudy::entities {
 /// A priority queue of named items by wake-up time, with removal by name.
 class schedule {
  public:
-  /// Inserts or replaces the item `name`, which wakes up at `due_ms`. `created_ms` and `bytes`
-  /// serve only the statistics.
-  void put(std::string_view name, std::int64_t due_ms, std::int64_t created_ms = 0,
-           std::size_t bytes = 0);
+  /// Inserts or replaces the item `name`, which wakes up at `due_ms`. `bytes` serves only the
+  /// statistics.
+  void put(std::string_view name, std::int64_t due_ms, std::size_t bytes = 0);
   void erase(std::string_view name);
-  /// Records that an attempt of the item `name`, which must exist, has failed.
-  void mark_failed(std::string_view name);
   /// Moves the wake-up of the item `name`, if there is one, to `until_ms`, but never before the
   /// item's due time.
   void postpone(std::string_view name, std::int64_t until_ms);
@@ -53,24 +51,18 @@ class schedule {
   bool contains(std::string_view name) const { return items_.contains(name); }
   std::size_t size() const { return items_.size(); }
   std::uint64_t bytes() const { return bytes_; }
-  std::size_t failed_count() const { return failed_count_; }
-  /// Returns the creation time of the item with the lowest name. The schedule must not be empty.
-  std::int64_t first_created_ms() const { return items_.begin()->second.created_ms; }
 
  private:
   struct item {
     std::int64_t due_ms;
     std::int64_t wake_ms;
-    std::int64_t created_ms;
     std::uint32_t bytes;
-    bool has_failed = false;
   };
 
   std::map<std::string, item, std::less<>> items_;
   /// The wake-up time and name of each item. The names point into `items_`.
   std::set<std::pair<std::int64_t, std::string_view>> queue_;
   std::uint64_t bytes_ = 0;
-  std::size_t failed_count_ = 0;
 };
 
 /// Identifies a message within its channel. See is_after() for the order.
@@ -89,7 +81,7 @@ struct channel_backlog {
   message_position last = {};  ///< The newest message.
 };
 
-/// The background work of one partition. The maps hold no empty channel and no empty schedule.
+/// The background work of one partition. The maps hold no empty channel and no empty queue.
 struct partition_work {
   std::uint64_t generation = 0;  ///< Counts the resets of the local replica.
   /// Counts the read-only calls of entities that the local replica has served.
@@ -106,9 +98,7 @@ struct partition_work {
   std::map<std::string, std::map<std::uint64_t, std::string>, std::less<>> kept_messages = {};
   schedule timers = {};            ///< Also the jobs and the kept replies, by scheduled_name().
   std::uint64_t kept_replies = 0;  ///< Only these items of `timers` have a size.
-  /// The pending effects by `SERVICE/EFFECT`. These items are due at once, and the relay postpones
-  /// them by its monotonic clock.
-  std::map<std::string, schedule, std::less<>> effects = {};
+  std::map<std::string, effect_queue, std::less<>> effects = {};  ///< By `SERVICE/EFFECT`.
   std::set<std::string, std::less<>> dead_letters = {};
   work_tally tally = {};
   work_tally aside = {};  ///< The messages that are set aside, which `tally` counts too.
@@ -122,6 +112,9 @@ struct partition_work {
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
   }
+  /// Returns the number of messages in the channel `queue`, or of unfinished first attempts of the
+  /// effect `queue`.
+  std::uint64_t queue_length(std::string_view queue) const;
 };
 
 /// The totals of one service on one node, for status and metrics.
@@ -226,7 +219,8 @@ class work_index {
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
   std::string blocked_;
-  std::size_t kept_bytes_ = 0;  ///< The size of all kept messages.
+  std::int64_t effect_updates_ = 0;  ///< See effect_queue::put().
+  std::size_t kept_bytes_ = 0;       ///< The size of all kept messages.
 };
 
 }  // namespace understudy::entities

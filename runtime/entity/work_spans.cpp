@@ -1,6 +1,7 @@
 #include "runtime/entity/work_spans.hpp"
 
 #include "runtime/entity/flows/flow_record.hpp"
+#include "runtime/entity/stored_work.hpp"
 
 #include <fmt/format.h>
 

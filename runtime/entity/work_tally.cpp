@@ -1,5 +1,7 @@
 #include "runtime/entity/work_tally.hpp"
 
+#include "runtime/entity/stored_work.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -11,19 +13,10 @@ const char* name_of(work_kind kind) {
       kind)];
 }
 
-work_kind kind_of(message::StoredMessage::Reader work) {
-  return work.hasRequest()            ? work_kind::request
-         : !work.getAnswer().isNone() ? work_kind::answer
-         : work.hasEffectId()         ? work_kind::effect
-         : work.getNumber() == 0      ? work_kind::timer
-                                      : work_kind::message;
-}
-
 work_type work_type::of(work_kind kind, message::StoredMessage::Reader work) {
   using purpose = message::StoredMessage::Purpose;
-  if (work.getPurpose() == purpose::CANCELLATION || work.getPurpose() == purpose::ABANDONMENT)
-    kind = work_kind::cancellation;
-  if (work.getPurpose() == purpose::CONTINUATION) kind = work_kind::continuation;
+  if (is_cancellation(work) || is_abandonment(work)) kind = work_kind::cancellation;
+  if (is_continuation(work)) kind = work_kind::continuation;
   if (work.getPurpose() == purpose::END_OF_FAN_OUT) kind = work_kind::fan_out;
   return {kind, work.getReceiver().getService(), work.getReceiver().getName(), work.getType()};
 }

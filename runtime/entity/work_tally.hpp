@@ -27,9 +27,6 @@ enum class work_kind : unsigned char {
 
 /// Returns the name of `kind` in the status and the metrics.
 const char* name_of(work_kind kind);
-/// Returns the kind of a record of the sections message, timer, effect, request, aside or dead.
-/// Ignores the purpose of the record.
-work_kind kind_of(message::StoredMessage::Reader work);
 
 struct work_type {
   work_kind kind = work_kind::message;

@@ -253,8 +253,10 @@ void write_work_items(const std::function<capnp::List<message::WorkItem>::Builde
   auto list = init(std::exchange(count, 0));
   for_each_item([&](message::OperatorReply::Work::Reader work) {
     auto out = list[count++];
-    write_work_item(out, host, *entities::stored_message{work.getRecord()});
-    if (dead_letters) out.setId(work.getDeadLetter());
+    const entities::stored_message record{work.getRecord()};
+    write_work_item(out, host, *record);
+    dead_letters ? out.setId(work.getDeadLetter())
+                 : out.setNextAttemptMillis(record->getRetryAtMillis());
     if (work.hasWaitsFor()) out.setWaitsFor(work.getWaitsFor());
   });
 }

@@ -24,6 +24,7 @@ struct WorkItem {            # Pending work, or a dead letter.
   attempts @12 :UInt32;      # The failed attempts of an effect.
   waitsFor @13 :Text $Json.name("waits_for");
   isReport @14 :Bool $Json.name("is_report");  # True if the letter only reports an abandoned flow.
+  nextAttemptMillis @15 :Int64 $Json.name("next_attempt_ms");  # When a pending effect that has failed is due again, or 0.
 }
 
 struct DeadLetterList {      # The response to GET /api/v1/dead-letters/SERVICE.
@@ -105,7 +106,7 @@ struct PendingSummary {      # The response to GET /api/v1/pending.
   }
 }
 
-struct PendingList {         # The response to GET /api/v1/pending/SERVICE/RECEIVER.
+struct PendingList {         # The response to GET /api/v1/pending/SERVICE/RECEIVER, and to `retry`.
   pending @0 :List(WorkItem);
   cursor @1 :Text;
   timeMillis @2 :Int64 $Json.name("time_ms");

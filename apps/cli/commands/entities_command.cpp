@@ -45,6 +45,10 @@ std::string span_text(std::int64_t ms) {
                           : fmt::format("{} h", seconds / 3600);
 }
 
+std::string time_text(std::int64_t ms) {
+  return fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(std::time_t{ms / 1000}), ms % 1000);
+}
+
 std::uint64_t parse_seconds(const std::string& text) {
   std::uint32_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -64,6 +68,10 @@ void print_work(const json& items, std::int64_t now_ms) {
                                      : "due in " + span_text(due - now_ms));
     if (each["attempts"] != 0) details.push_back(field(each, "attempts") + " failed attempts");
     if (each.contains("failure")) details.push_back("last error: " + field(each, "failure"));
+    if (const std::int64_t next = each["next_attempt_ms"]; next != 0)
+      details.push_back(next > now_ms ? "next attempt in " + span_text(next - now_ms) + ", at " +
+                                            time_text(next)
+                                      : "next attempt due since " + time_text(next));
     if (each.contains("waits_for")) details.push_back(field(each, "waits_for"));
     rows.push_back({field(each, "kind"), field(each, "type"), field(each, "from"),
                     field(each, "to"), span_text(now_ms - each["created_ms"].get<std::int64_t>()),
@@ -80,8 +88,7 @@ std::string period_text(const json& period) {
   const auto length = ms < 1000      ? fmt::format("{} ms", ms)
                       : ms < 120'000 ? fmt::format("{}.{} s", ms / 1000, ms % 1000 / 100)
                                      : span_text(ms);
-  return fmt::format("started {:%FT%T}.{:03}Z, {}", fmt::gmtime(std::time_t{start_ms / 1000}),
-                     start_ms % 1000,
+  return fmt::format("started {}, {}", time_text(start_ms),
                      period["ended"] == true ? "took " + length : length + " so far");
 }
 
@@ -176,6 +183,7 @@ class entities_client {
     expect_words(0, 1, "pending " + options_.action + " RECEIVER [TYPE]");
     query_parameters query{{"type", words_.empty() ? "" : words_[0]}, {"key", options_.key}};
     if (options_.action == "list") return list_pending(path, query);
+    if (options_.action == "retry") return retry_effects(path, query);
     if (options_.discard) query.emplace("discard", "true");
     if (send("POST", path + "/" + options_.action, query).value("existed", true) == false)
       throw command_failure{"there is no such rule; `pending list` shows the rules"};
@@ -253,11 +261,12 @@ class entities_client {
 
   /// Calls `f(page)` for each page, until `f` returns false.
   template <class F>
-  void for_each_page(const std::string& path, const query_parameters& query, F f) const {
+  void for_each_page(const std::string& path, const query_parameters& query, F f,
+                     const char* method = "GET") const {
     for (std::string cursor;;) {
       auto with_cursor = query;
       with_cursor.insert({{"cursor", cursor}, {"limit", "1000"}});
-      const auto page = send("GET", path, with_cursor);
+      const auto page = send(method, path, with_cursor);
       if (!f(page) || (cursor = field(page, "cursor")).empty()) return;
     }
   }
@@ -335,6 +344,19 @@ class entities_client {
     all["pending"].empty() ? print_line("no such work is pending")
                            : print_work(all["pending"], all["time_ms"]);
     if (all["has_more"] == true) print_line("more work may follow; select it by TYPE or --key");
+  }
+
+  void retry_effects(const std::string& path, const query_parameters& query) const {
+    std::size_t count = 0;
+    const auto add = [&](const json& page) {
+      count += page["pending"].size();
+      return true;
+    };
+    for_each_page(path + "/retry", query, add, "POST");
+    count == 0
+        ? print_line("no such effect waits for a retry; `pending list` shows the pending work")
+        : print_line("the next attempt of {} {} is due now", count,
+                     count == 1 ? "effect" : "effects");
   }
 
   void send_message(const std::string& path) const {

@@ -6,7 +6,12 @@
 /// Rejecting calls only while a queue is long would not suffice. A flow reaches the queue several
 /// commits after its admission. Whenever the queue was short, all offered calls would enter for
 /// that long, and would then wait together until their clients have left.
+///
+/// The window must not outlast the backlog, though. Flows that wait for a person close no request,
+/// and a queue that has run empty or was parked reports no further progress. Each call therefore
+/// looks at the queue, and is admitted once nothing has waited there for a moment.
 
+#include "runtime/mutants.hpp"
 #include "runtime/ports/clock.hpp"
 
 #include <algorithm>
@@ -21,7 +26,11 @@ namespace understudy::entities {
 struct flow_allowance {
   /// How many more requests may open than close. Negative if the queue must shrink.
   std::int64_t credits = 0;
-  time_point until = {};  ///< The end of the limit, unless the queue renews it.
+  time_point until = {};    ///< The end of the limit, unless the queue renews it.
+  std::uint64_t slots = 0;  ///< How many items the queue holds before any of them waits.
+  /// For how long the limit stays in force after the last item has waited.
+  duration linger = {};
+  time_point waited_at = {};  ///< The latest time at which an item was seen waiting.
 };
 
 class flow_admission {
@@ -32,9 +41,20 @@ class flow_admission {
   }
 
   /// Returns true if `entity` may open another request. Forgets the expired allowances.
-  bool admits(std::string_view entity, time_point now) {
+  /// `length_of(queue)` returns the number of items that wait or run in a queue.
+  template <class LengthOf>
+  bool admits(std::string_view entity, time_point now, LengthOf length_of) {
     const auto type = types_.find(entity);
     if (type == types_.end()) return true;
+    for (auto& [queue, allowance] : type->second) {
+      const std::uint64_t length = length_of(queue);
+      if (length > allowance.slots) allowance.waited_at = now;
+      if (now - allowance.waited_at < allowance.linger || mutant(bug::refusal_outlasts_backlog))
+        continue;
+      // While slow attempts still run, the backlog may return before the queue reports again.
+      allowance.credits = std::max<std::int64_t>(allowance.credits, 1);
+      if (length == 0) allowance.until = now;
+    }
     std::erase_if(type->second, [now](const auto& each) { return each.second.until <= now; });
     return std::ranges::all_of(type->second,
                                [](const auto& each) { return each.second.credits > 0; });

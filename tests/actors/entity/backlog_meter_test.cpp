@@ -14,7 +14,9 @@ struct BacklogMeter : testing::Test {
     for (const auto end = now + length; now < end;)
       meter.on_progress("bank", {1, waiting, entity}, now += 10ms, 5s, admission);
   }
-  bool admits(std::string_view entity = "order") { return admission.admits(entity, now); }
+  bool admits(std::string_view entity = "order", std::uint64_t length = 100) {
+    return admission.admits(entity, now, [&](auto&) { return length; });
+  }
 
   backlog_meter meter;
   flow_admission admission;
@@ -53,6 +55,22 @@ TEST_F(BacklogMeter, KeepsTheLimitBetweenTheBurstsOfSlowAttempts) {
     for (int slot = 0; slot < 16; ++slot)
       meter.on_progress("bank", {1, 200, "order", 4s}, now += 50ms, 5s, admission);
   }
+}
+
+TEST_F(BacklogMeter, RefusesNothingOnceNothingWaits) {
+  for (int item = 0; item < 64; ++item)
+    meter.on_progress("bank", {1, 200, "order", 20s, 16}, now += 1250ms, 5s, admission);
+  EXPECT_FALSE(admits("order", 17));
+  now += 200ms;
+  EXPECT_FALSE(admits("order", 16));
+  now += 50ms;
+  EXPECT_TRUE(admits("order", 16));
+  admission.count_opened("order");
+  EXPECT_FALSE(admits("order", 17)) << "the backlog is back";
+  now += 250ms;
+  EXPECT_TRUE(admits("order", 0));
+  admission.count_opened("order");
+  EXPECT_TRUE(admits("order", 17)) << "the overload has ended";
 }
 
 TEST_F(BacklogMeter, EndsTheOverloadWhenTheProgressStops) {

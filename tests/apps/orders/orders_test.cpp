@@ -4,7 +4,10 @@
 
 #include "apps/orders/orders.hpp"
 
+#include <cstring>
 #include <map>
+
+#include "messages/inspection.capnp.h"
 
 namespace order_shop {
 namespace {
@@ -164,6 +167,134 @@ TEST(Orders, FinishWithinASecondUnderOverload) {
   offer(1000, 3s, true);
   cluster.advance(5s);
   EXPECT_GE(in_time, 3 * 80 / 2);
+}
+
+/// A shop whose partners are the function `respond`.
+struct shop_with_partners {
+  explicit shop_with_partners(us::cluster_options options) {
+    options.answer_http = [this](const us::http::request& request) {
+      const auto call =
+          request.url.substr(request.url.rfind('/') + 1);  // For example "ship?order=7".
+      // The simulator repeats some attempts at once. A retry would wait for 75 ms or more.
+      auto& times = calls[call];
+      if (times.empty() || cluster->now() - times.back() > 50ms) times.push_back(cluster->now());
+      return respond(call, times.size());
+    };
+    cluster.emplace(options, [] {
+      return us::service{"orders"}.add<order>("order").add<product>("product").add<partners>(
+          "partners", "http://partners");
+    });
+    EXPECT_TRUE(cluster->wait_for_leader());
+    client().call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(100'000); });
+    cluster->advance(2s);
+  }
+  us::simulated_client& client() { return cluster->client_at("a"); }
+  auto place(const std::string& key) { return client().call<Place>(us::ref<order>{key}, tea(20)); }
+  std::size_t count(std::string_view action) const {
+    return static_cast<std::size_t>(std::ranges::count_if(
+        calls, [&](const auto& each) { return each.first.starts_with(action); }));
+  }
+
+  /// Gets the call, and the number of its attempt.
+  std::function<us::http::response(const std::string&, std::size_t)> respond;
+  std::map<std::string, std::vector<us::duration>> calls;
+  std::optional<us::simulated_cluster> cluster;
+};
+
+// Sixteen attempts of 500 ms allow 16 orders per second, and 40 arrive for two minutes.
+TEST(Orders, AreNotDeclinedWithAttemptsLeftUnderOverload) {
+  shop_with_partners shop{{.nodes = 1, .partitions = 2}};
+  shop.respond = [&](const std::string& call, std::size_t attempt) {
+    us::simulate_work(500ms);
+    return us::http::response{attempt == 1 && std::hash<std::string>{}(call) % 20 == 0 ? 503 : 200};
+  };
+  shop.cluster->allow_failure("503");
+  for (int i = 0; i < 40 * 120; ++i, shop.cluster->advance(25ms)) shop.place(std::to_string(i));
+  EXPECT_GE(shop.count("ship"), 16u * 120 / 2);
+  shop.cluster->advance(15s);
+  EXPECT_EQ(shop.count("refund"), 0u);
+  EXPECT_EQ(shop.count("ship"), shop.count("charge"));
+  int retries = 0;
+  for (const auto& [call, times] : shop.calls)
+    if (times.size() > 1 && ++retries) {
+      ASSERT_LT((times[1] - times[0]) / 1ms, 6500) << "the backoff is at most 5 s: " << call;
+    }
+  EXPECT_GT(retries, 100);
+}
+
+TEST(Orders, ShipBesideShipmentsThatHang) {
+  shop_with_partners shop{{.partitions = 3}};
+  us::duration hang{};
+  shop.respond = [&](const std::string& call, std::size_t) {
+    if (!call.starts_with("ship?order=old")) return us::http::response{200};
+    us::simulate_work(hang);
+    return us::http::response{503};
+  };
+  shop.cluster->allow_failure("503");
+  for (int i = 0; i < 250; ++i, shop.cluster->advance(10ms)) shop.place("old" + std::to_string(i));
+  hang = 10s;
+  for (const bool has_restarted : {false, true}) {
+    shop.cluster->advance(14s);
+    const auto key = has_restarted ? "after" : "before";
+    shop.place(key);
+    EXPECT_TRUE(shop.cluster->advance_until(
+        [&] { return shop.calls.contains(std::string{"ship?order="} + key); }, 11s))
+        << key << " the restart";
+    for (const auto& name : shop.cluster->nodes())
+      shop.cluster->node(name).crash(), shop.cluster->node(name).start();
+  }
+}
+
+// The orders stay open, because their shipments wait for a day.
+TEST(Orders, AreAcceptedAgainOnceNothingWaits) {
+  shop_with_partners shop{{.nodes = 1}};
+  us::duration charge_time = 20s;
+  shop.respond = [&](const std::string& call, std::size_t) {
+    if (call.starts_with("ship")) return us::http::response{503, "", {{"Retry-After", "86400"}}};
+    us::simulate_work(charge_time);
+    return us::http::response{200};
+  };
+  for (int i = 0; i < 150; ++i) shop.place(std::to_string(i));
+  shop.cluster->advance(70s);
+  EXPECT_THAT(shop.place("early").wait().error_message(), testing::HasSubstr("overloaded"));
+  charge_time = {};
+  ASSERT_TRUE(shop.cluster->advance_until([&] { return shop.count("ship") == 150; }, 20s));
+  shop.cluster->advance(500ms);
+  for (int i = 150; i < 200; ++i) shop.place(std::to_string(i));
+  shop.cluster->advance(2s);
+  EXPECT_EQ(shop.count("ship"), 200u);
+}
+
+TEST(Orders, AreRetriedWhenAnOperatorAsks) {
+  shop_with_partners shop{{}};
+  shop.respond = [](const std::string& call, std::size_t) {
+    return us::http::response{
+        call.starts_with("ship") ? 503 : 200, "", {{"Retry-After", "9999999999"}}};
+  };
+  const auto retry = [&](const char* key) {
+    const auto call = shop.client().call<us::message::OperatorRequest, us::message::OperatorReply>(
+        us::service_ref{"orders"}, [&](auto request) {
+          request.setCountMax(10);
+          request.initRetry().setService("orders");
+          request.getRetry().setReceiver("partners");
+          request.getRetry().setKey({reinterpret_cast<const kj::byte*>(key), std::strlen(key)});
+        });
+    const auto count = call.wait().reply().getWork().size();
+    shop.cluster->advance(1s);
+    return count;
+  };
+  shop.place("1");
+  shop.place("2");
+  shop.cluster->advance(2s);
+  EXPECT_EQ(retry("1"), 1u);
+  EXPECT_EQ(retry("3"), 0u);
+  EXPECT_EQ(shop.calls["ship?order=2"].size(), 1u);
+  ASSERT_TRUE(shop.cluster->transfer_leadership(shop.cluster->leader() == "b" ? "c" : "b"));
+  shop.cluster->advance(2s);
+  EXPECT_EQ(retry(""), 2u);
+  shop.cluster->advance(10s);
+  EXPECT_EQ(shop.calls["ship?order=1"].size(), 3u);
+  EXPECT_EQ(shop.calls["ship?order=2"].size(), 2u);
 }
 
 // The bank acts on every attempt, and then loses most of its responses for a third of the orders.

@@ -3,6 +3,7 @@
 
 - Kills nodes during 200 orders, upgrades the program by one inserted step while orders wait, and checks money and stock.
 - Carries a table, a fan-out and an open request through a backup, and a restore into RocksDB and more partitions.
+- Ends a partner's Retry-After with `pending retry`.
 - Asks a running effect to stop.
 - Keeps the working directory and the signals of a node and of its effects apart.
 
@@ -11,12 +12,14 @@ Usage: orders_test.py ORDERS_PROGRAM FLOWS_PROGRAM
 
 import collections
 import concurrent.futures
+import http.server
 import itertools
 import os
 import pathlib
 import re
 import signal
 import sys
+import threading
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
@@ -107,6 +110,47 @@ def test_orders(old_program, new_program):
         print(dict(counts))
 
 
+def test_pending_retry(program):
+    """The warehouse refuses each shipment once, and asks for a pause of centuries."""
+    calls = collections.Counter()
+
+    class Partner(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            calls[self.path] += 1
+            self.send_response(503 if self.path.startswith("/ship") and calls[self.path] == 1 else 200)
+            self.send_header("Retry-After", "9999999999")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    partner = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Partner)
+    threading.Thread(target=partner.serve_forever, daemon=True).start()
+    os.environ["ORDERS_PARTNERS_URL"] = f"http://127.0.0.1:{partner.server_port}"
+    with Cluster(program, 'profile = "lan"\n[service.orders]\nreplication = "leader-follower"\npartitions = 3') as cluster:
+        def command(words):
+            result = cluster.run(*words.split(), "--config", "cluster.toml")
+            return result.stdout + result.stderr
+
+        place = lambda key: call(cluster, f"orders/order/{key}/Place", {"sku": "tea", "count": 1, "total": 20}, wait_s=0)
+        cluster.start("abc")
+        call(cluster, "orders/product/tea/Restock", {"count": STOCK})
+        for key in "pqrs":
+            place(key)
+        wait_for("the failures", lambda: command("pending list partners").count("next attempt in ") == 4)
+        cluster.kill_all()
+        cluster.start("abc")
+        wait_for("the next attempt", lambda: re.search(r"next attempt in \d+ h, at 20", command("entities inspect order p")))
+        check("only effects are retried" in command("pending retry order"), True, "the error for an entity type")
+        wait_for("no match", lambda: "no such effect waits" in command("pending retry partners --key typo"))
+        check(command("pending retry partners --key p"), "the next attempt of 1 effect is due now\n", "the output")
+        wait_for("the shipment", lambda: place("p")[0] == 200)
+        check(command("pending retry partners"), "the next attempt of 3 effects is due now\n", "the output")
+        wait_for("the other shipments", lambda: all(place(key)[1].get("outcome") == "shipped" for key in "pqrs"))
+    del os.environ["ORDERS_PARTNERS_URL"]
+
+
 def test_restore(program):
     os.environ["UNDERSTUDY_TEST_SERVICE"] = "flows"
     settings = 'profile = "lan"\n[service.flows]\nreplication = "leader-follower"\n'
@@ -161,5 +205,6 @@ def test_process_state(flows):
 
 if __name__ == "__main__":
     test_orders(*sys.argv[1:3])
+    test_pending_retry(sys.argv[1])
     test_restore(sys.argv[2])
     test_process_state(sys.argv[2])

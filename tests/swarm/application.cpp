@@ -51,6 +51,26 @@ struct bank : effect {
   outside_world* outside_;
 };
 
+struct carrier : effect {
+  using messages = list<Trip>;
+  static constexpr unsigned concurrency = carrier_slots;
+  explicit carrier(outside_world* outside) : outside_(outside) {}
+  void on(Trip::Reader trip) {
+    if (outside_->on_trip) outside_->on_trip(trip, attempt());
+  }
+
+ private:
+  outside_world* outside_;
+};
+
+/// Leaves the delay between the attempts to the effect.
+constexpr backoff_range no_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{1}};
+
+void fill_trip(Trip::Builder trip, std::uint64_t id) {
+  trip.setId(id);
+  trip.setSentNanos(outside_of_entities->now().count());
+}
+
 void fill_order(Order::Builder order, Start::Reader start, Order::Action action) {
   note_handler(start.getJob().getId());
   order.setId(start.getJob().getId());
@@ -60,9 +80,10 @@ void fill_order(Order::Builder order, Start::Reader start, Order::Action action)
 service make_shop(const cluster_config& config, outside_world& outside) {
   service shop{"shop"};
   shop.add<tally>("tally").add<courier>("courier").add<bank>("bank", &outside);
-  shop.add<reminder>("reminder");
+  shop.add<reminder>("reminder").add<shipper>("shipper").add<carrier>("carrier", &outside);
   if (!config.find_service("depot")) shop.add<inbox>("inbox");
   if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;
+  shop.add<broker>("broker");
   shop.add<board>("board").add<saga>("saga").add<parcel>("parcel").add<journey>("journey");
   if (auto& plan = detail::service_access::receivers(shop).back().steps;
       config.find_service("counter"))
@@ -285,6 +306,17 @@ void journey::finished(const ending& end) {
           .setMark(mark_of(
               id, name == "pay" ? mark_kind::pay_not_undone : mark_kind::deliver_not_undone));
   reply<Total>(read().getRequest());
+}
+
+void shipper::on(Haul::Reader haul, Total::Builder) {
+  for (unsigned i = 0; i < haul.getCount(); ++i)
+    fill_trip(send<Trip>(ref<carrier>{}, {.backoff = no_backoff}), haul.getFirst() + i);
+}
+
+void broker::on(Haul::Reader haul, responder<Total> client) {
+  for (unsigned i = 0; i < haul.getCount(); ++i)
+    fill_trip(send<Trip>(ref<carrier>{}, {.backoff = no_backoff}), haul.getFirst() + i);
+  client.reply([](auto) {});
 }
 
 void desk::on(Once::Reader once, Total::Builder) {

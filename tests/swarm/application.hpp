@@ -31,6 +31,8 @@ struct outside_world {
   std::map<std::pair<duration, std::string>, std::uint64_t> fencing_tokens;
   std::vector<span> spans;
   bool has_run_second_version = false;
+  /// Runs an attempt of the effect `carrier`, whose number is the second argument.
+  std::function<void(Trip::Reader, unsigned)> on_trip;
 };
 
 enum class mark_kind : std::uint64_t {
@@ -165,6 +167,24 @@ struct journey : steps<journey, Journey> {
   void refund();
   void deliver();
   void finished(const ending& end);
+};
+
+/// The number of attempts that a node runs at a time for the effect `carrier` (effect_turns.hpp).
+inline constexpr unsigned carrier_slots = 3;
+
+/// Sends trips to the effect `carrier`.
+struct shipper : entity<Progress> {
+  using requests = list<Haul>;
+  static constexpr bool tolerates_repeats = true;
+  void on(Haul::Reader haul, Total::Builder);
+};
+
+/// Like a shipper, but awaits its trips and may reply later, and so is subject to backpressure.
+struct broker : entity<Progress> {
+  using requests = list<Haul>;
+  using messages = list<answer<Trip>>;
+  void on(Haul::Reader haul, responder<Total> client);
+  void on(answer<Trip>) {}
 };
 
 struct desk : actor {

@@ -186,6 +186,8 @@ scenario draw_scenario(choices& draw) {
   plan.unplugs_holder = !plan.starts_early && std::ranges::any_of(config.services, [](auto& each) {
     return each.addresses.has_value();
   }) && draw.on("unplugged_holder");
+  plan.overloads_effect =
+      !plan.starts_early && config.find_service("shop") && draw.on("effect_turns", 0.3);
   plan.trigger = draw.pick("trigger", fault_trigger::time,
                            {fault_trigger::log_record, fault_trigger::acknowledgement}, 0.6);
   for (const auto& each : workload::kinds(config))
@@ -238,6 +240,7 @@ std::string to_string(const scenario& plan) {
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
   if (plan.has_restless_clocks) text += "the clocks advance with each reading\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";
+  if (plan.overloads_effect) text += "first, an effect is overloaded\n";
   if (plan.unplugs_holder) text += "the holder of the address loses its link to the clients\n";
   for (const auto& each : plan.faults) text += to_string(each) + "\n";
   if (plan.absence)

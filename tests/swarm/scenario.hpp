@@ -68,6 +68,8 @@ struct scenario {
   std::map<std::string, double> disk_slowdowns;
   /// A fault that slows one leader before the storm, until that leader has given way.
   std::optional<fault_kind> slow_leader;
+  /// True if an effect is overloaded before the storm (effect_turns.hpp).
+  bool overloads_effect = false;
   /// True if the holder of the virtual address has no link to the clients during the storm.
   bool unplugs_holder = false;
   fault_trigger trigger = fault_trigger::time;

@@ -21,6 +21,7 @@ enum class check {
   renewals,
   cancelled_timers,
   jobs,
+  turns,
   watches,
   spans,
   leases,
@@ -32,8 +33,8 @@ enum class check {
 inline constexpr auto check_names = std::to_array<std::string_view>(
     {"invariants of all groups", "messages", "no crashed actor on any node", "outcomes",
      "a majority serves", "counters", "linearizability", "keys", "renewed keys", "cancelled timers",
-     "background work", "watches", "spans", "leases", "plain actors", "memory", "restore",
-     "progress, truth and leftovers"});
+     "background work", "turns of effects", "watches", "spans", "leases", "plain actors", "memory",
+     "restore", "progress, truth and leftovers"});
 static_assert(check_names.size() == static_cast<std::size_t>(check::end) + 1);
 
 /// What became of an acknowledged write.

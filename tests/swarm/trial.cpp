@@ -4,6 +4,7 @@
 #include "tests/swarm/actor_trial.hpp"
 #include "tests/swarm/audit.hpp"
 #include "tests/swarm/cluster_operator.hpp"
+#include "tests/swarm/effect_turns.hpp"
 #include "tests/swarm/majority.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/slow_nodes.hpp"
@@ -89,6 +90,7 @@ class trial {
 
   void run() {
     if (!plan_.starts_early) run_calm();
+    if (plan_.overloads_effect) run_effect_turns();
     if (plan_.slow_leader) run_slow_leader();
     if (plan_.unplugs_holder) require("address", find_unmoved_address(cluster_));
     if (!plan_.slow_leader && plan_.faults.empty() && plan_.disk_slowdowns.empty())
@@ -165,6 +167,11 @@ class trial {
     }
     require("outcomes", record_.first_unknown);
     if (!plan_.work.empty()) cluster_.stats.mark(check::outcomes);
+  }
+
+  void run_effect_turns() {
+    require("turns", find_starved_effect(cluster_, choices{plan_.seed}.stream("effect_turns")));
+    cluster_.stats.mark(check::turns);
   }
 
   void run_slow_leader() {

@@ -53,6 +53,9 @@ struct Order {
   enum Action { charge @0; refund @1; ship @2; }
 }
 
+struct Haul { first @0 :UInt64; count @1 :UInt32; }  # Sends trips with consecutive ids.
+struct Trip { id @0 :UInt64; sentNanos @1 :Int64; }
+
 struct Reminder { events @0 :Int64 $Merge.counter; }
 struct Arm { job @0 :Job; delayMillis @1 :UInt32; latestMillis @2 :Int64; }
 struct Disarm { job @0 :Job; }

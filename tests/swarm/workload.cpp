@@ -66,6 +66,15 @@ call_result<message::OperatorReply> fail_journey(deployment& cluster, const std:
   });
 }
 
+call_result<message::OperatorReply> retry_effects(deployment& cluster, const std::string& node,
+                                                  const std::string& key, const char* effect) {
+  return call_as_operator(cluster, node, key, [&](auto request) {
+    request.setCountMax(1000);
+    request.initRetry().setService("shop");
+    request.getRetry().setReceiver(effect);
+  });
+}
+
 std::string group_of(const deployment& cluster, const std::string& service, std::string_view key) {
   if (key.starts_with('{')) key = key.substr(1, key.find('}') - 1);
   const auto count = cluster.config().find_service(service)->partitions;
@@ -114,6 +123,7 @@ const std::vector<workload::kind>& workload::table() {
                                       {"fan_outs", "shop", &workload::send_background, true},
                                       {"steps", "shop", &workload::send_background, true},
                                       {"journeys", "shop", &workload::send_journey, true},
+                                      {"pending_retry", "shop", &workload::send_operator_retry},
                                       {"stateless", "echo", &workload::send_unreplicated},
                                       {"idempotent", "echo", &workload::send_unreplicated},
                                       {"singleton", "desk", &workload::send_unreplicated}};
@@ -631,6 +641,11 @@ void workload::cancel_journey(const request& placed) {
                 .call<message::Invoke, message::LateReply>(service_ref{"shop"}, cancel_request),
             ignore);
   }
+}
+
+void workload::send_operator_retry(request next) {
+  track(next, retry_effects(cluster_, next.node, std::to_string(next.id), "bank"),
+        [](const auto&) {});
 }
 
 void workload::send_watch(request next) {

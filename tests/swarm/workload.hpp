@@ -75,6 +75,9 @@ inline std::int64_t number_in(Total::Reader reply) {
 /// Sends the request of `entities fail journey KEY [--abandon]` through `node`.
 call_result<message::OperatorReply> fail_journey(deployment& cluster, const std::string& node,
                                                  const std::string& key, bool abandons = false);
+/// Sends the request of `pending retry EFFECT` through `node`, to the partition of `key`.
+call_result<message::OperatorReply> retry_effects(deployment& cluster, const std::string& node,
+                                                  const std::string& key, const char* effect);
 
 class workload {
  public:
@@ -127,6 +130,7 @@ class workload {
   void attempt_background(const request& next, Start::Reader start);
   void send_journey(request next);
   void cancel_journey(const request& placed);
+  void send_operator_retry(request next);
   void send_watch(request next);
   void send_unreplicated(request next);
 

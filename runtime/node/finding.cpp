@@ -153,7 +153,7 @@ constexpr finding_kind finding_table[] = {
      "restart {nodes}, and wait for /readyz before you restart the next node"},
     {ROW(messages_blocked), degraded, "messages of {0} are waiting on {nodes}: {1}",
      "remove the obstacle, and the delivery resumes; `pending list` and `entities inspect` show "
-     "the work"},
+     "the work, and `pending retry` retries a failed effect now"},
     {ROW(task_parked), degraded, "{0} is parked on {nodes} after two crashes",
      "fix the task, then run dead-letters resume"},
     {ROW(metadata_unavailable), degraded, "the metadata group {0}; joins and moves wait",

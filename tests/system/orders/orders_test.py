@@ -129,10 +129,7 @@ def test_pending_retry(program):
     threading.Thread(target=partner.serve_forever, daemon=True).start()
     os.environ["ORDERS_PARTNERS_URL"] = f"http://127.0.0.1:{partner.server_port}"
     with Cluster(program, 'profile = "lan"\n[service.orders]\nreplication = "leader-follower"\npartitions = 3') as cluster:
-        def command(words):
-            result = cluster.run(*words.split(), "--config", "cluster.toml")
-            return result.stdout + result.stderr
-
+        command = lambda words: cluster.run(*words.split(), "--config", "cluster.toml")
         place = lambda key: call(cluster, f"orders/order/{key}/Place", {"sku": "tea", "count": 1, "total": 20}, wait_s=0)
         cluster.start("abc")
         call(cluster, "orders/product/tea/Restock", {"count": STOCK})
@@ -142,7 +139,7 @@ def test_pending_retry(program):
         cluster.kill_all()
         cluster.start("abc")
         wait_for("the next attempt", lambda: re.search(r"next attempt in \d+ h, at 20", command("entities inspect order p")))
-        check("only effects are retried" in command("pending retry order"), True, "the error for an entity type")
+        check(cluster.request("a", "POST", "/api/v1/pending/orders/order/retry")[0], 400, "the status for an entity type")
         wait_for("no match", lambda: "no such effect waits" in command("pending retry partners --key typo"))
         check(command("pending retry partners --key p"), "the next attempt of 1 effect is due now\n", "the output")
         wait_for("the shipment", lambda: place("p")[0] == 200)

@@ -426,3 +426,17 @@ tests:
             exp_annotations:
               summary: "The hook active keeps failing on a:8101."
               description: "The command `status` shows the error, and the node's log has the hook's output."
+
+  - interval: 1m
+    input_series:
+      - series: 'understudy_findings{job="understudy",instance="a:8101",code="keys_evicted",level="healthy"}'
+        values: 0x4 1x20
+    alert_rule_test:
+      - {eval_time: 9m, alertname: UnderstudyKeysEvicted}
+      - eval_time: 11m
+        alertname: UnderstudyKeysEvicted
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy}
+            exp_annotations:
+              summary: "understudy evicts idempotency keys early, so a retry may run twice."
+              description: "The command `status` names the service. Raise its `idempotency_memory`."

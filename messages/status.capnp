@@ -189,6 +189,51 @@ enum Role {
   frozen @20;      # Raft: the replica does not vote while `recover` selects the best log.
 }
 
+struct Condition {
+  # What the state of a replica means for requests and quorums, in the same terms for every pattern.
+  # /readyz and the verdict decide by the condition. The role is only for display.
+  service @0 :Service;
+  vote @1 :Vote;
+  cause @2 :Cause;           # Why the replica does not serve, or why its vote is not current.
+  readQuorum @3 :UInt16 $Json.name("read_quorum");
+  writeQuorum @4 :UInt16 $Json.name("write_quorum");
+  # With several writers, the replicas that a request with the default levels needs. Otherwise 0.
+
+  enum Service {             # What happens to a request that enters at this node.
+    unknown @0;              # The replica does not respond.
+    serves @1;               # The replica executes the request.
+    forwards @2;             # Another node executes it. `leader` names that node, if it is known.
+    waits @3;                # The request waits, as during an ordinary election.
+    refuses @4;              # The request fails.
+  }
+
+  enum Vote {                # Whether a quorum can count on this replica.
+    unknown @0;              # The replica does not know yet whether it votes.
+    none @1;                 # No quorum depends on the replica.
+    current @2;
+    behind @3;               # The replica counts, but lacks entries, so a quorum would wait for it.
+    lost @4;                 # The replica may have lost entries, and counts once it has caught up.
+    abstains @5;             # A granter with an empty disk, until it has asked all other granters.
+  }
+
+  enum Cause {
+    none @0;
+    opening @1;              # The replica loads its files, or waits for the cluster view.
+    catchingUp @2 $Json.name("catching_up");
+    diskFull @3 $Json.name("disk_full");
+    noLeader @4 $Json.name("no_leader");
+    noQuorum @5 $Json.name("no_quorum");          # Too few replicas respond.
+    cannotCommit @6 $Json.name("cannot_commit");  # Too few replicas store the leader's entries.
+    quorumLost @7 $Json.name("quorum_lost");      # Too many voters have lost their data.
+    onlyCopyLost @8 $Json.name("only_copy_lost");
+    recovery @9;             # The command `recover` has stopped the replica.
+    frozen @10;              # By a backup.
+    restoring @11;
+    stopping @12;
+    ineligible @13;          # The node could not hold the singleton or the virtual addresses.
+  }
+}
+
 struct ServiceStatus {
   # The status of one replica, with the same fields for every replication pattern.
   name @0 :Text;
@@ -239,6 +284,7 @@ struct ServiceStatus {
   lastEpoch @31 :UInt64 $Json.name("last_epoch");  # Raft: the epoch of the entry `lastIndex`.
   incomplete @32 :Bool;
   # Raft: true if the records come from a snapshot, and the entries that complete it are missing.
+  # With several writers: true if the directory is new. For a granter: true if it grants no lease yet.
   electing @33 :Bool;        # Raft: true during the first seconds without a leader.
   cannotCommit @34 :Bool $Json.name("cannot_commit");
   # Raft: true if too few voters acknowledge the entries of the leader. `reason` names them.
@@ -255,6 +301,7 @@ struct ServiceStatus {
   obstacle @39 :Text;
   # Virtual IP groups: why this node could not take over or, if it is active, does not serve yet.
   obstacleAdvice @40 :Text $Json.name("obstacle_advice");  # What the operator can do about it.
+  condition @42 :Condition;  # Absent in a summary.
 
   struct Member {
     name @0 :Text;

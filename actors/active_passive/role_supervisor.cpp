@@ -2,6 +2,7 @@
 
 #include "actors/active_passive/active.hpp"
 #include "actors/active_passive/candidate.hpp"
+#include "actors/active_passive/condition.hpp"
 #include "actors/active_passive/ineligible.hpp"
 #include "actors/active_passive/passive.hpp"
 #include "actors/replica/replica_interface.hpp"
@@ -323,8 +324,9 @@ void role_supervisor::send_status(const understudy::sender& from) {
                                          : static_cast<message::Role>(current_role()));
         status.setEpoch(epoch_.value);
         status.setCaughtUp(true);
-        status.setIncomplete(granter_ && granter_->granters().has_replica(node().id) &&
-                             !granter_->counts());
+        const bool abstains =
+            granter_ && granter_->granters().has_replica(node().id) && !granter_->counts();
+        status.setIncomplete(abstains);
         const auto active = current_role() == role::active ? node().id : active_node_;
         if (!active.is_none()) status.setLeader(node().name_of(active));
         status.setReason(conditions_.selection.reason.empty() || current_role() == role::ineligible
@@ -337,6 +339,13 @@ void role_supervisor::send_status(const understudy::sender& from) {
           status.setObstacle(found.reason);
           status.setObstacleAdvice(found.next_step);
         }
+        write_condition(status, condition_of({.role = current_role(),
+                                              .grant = !granter_  ? vote_state::UNKNOWN
+                                                       : abstains ? vote_state::ABSTAINS
+                                                                  : vote_state::CURRENT,
+                                              .is_witness = group_->witness,
+                                              .has_obstacle = status.hasObstacle(),
+                                              .hears_holder = !active.is_none()}));
         if (!group_->vip || group_->vip->addresses().empty()) return;
         const auto& held = group_->vip->addresses();
         auto addresses = status.initAddresses(static_cast<unsigned>(held.size()));

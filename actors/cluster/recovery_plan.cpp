@@ -1,5 +1,6 @@
 #include "actors/cluster/recovery_plan.hpp"
 
+#include "actors/replica/condition.hpp"
 #include "runtime/service/partition.hpp"
 
 #include <fmt/format.h>
@@ -40,9 +41,8 @@ std::pair<std::uint64_t, std::uint64_t> log_end_of(replica_status replica) {
 }
 
 bool counts_for_majority(replica_status replica) {
-  using message::Role;
-  constexpr Role roles[] = {Role::LEADER, Role::FOLLOWER, Role::CANDIDATE, Role::WITNESS};
-  return std::ranges::count(roles, replica.getRole()) > 0;
+  const auto vote = replica.getCondition().getVote();
+  return vote == vote_state::CURRENT || vote == vote_state::BEHIND;
 }
 
 /// Returns true if the replica on `node` leads a majority of the survivors, or could be elected. A

@@ -218,9 +218,14 @@ caf::behavior candidate(candidate_actor* self) {
   else
     campaign_after_lease(self);
   return self->serve_role(std::move(table),
-                          {.on_status = [self](message::ServiceStatus::Builder status) {
-                            self->state.quorum_loss.fill_status(*self, status);
-                          }});
+                          {.on_status =
+                               [self](message::ServiceStatus::Builder status) {
+                                 self->state.quorum_loss.fill_status(*self, status);
+                               },
+                           .add_facts =
+                               [self](replica_facts& facts) {
+                                 facts.quorum_problem = self->state.quorum_loss.problem(*self);
+                               }});
 }
 
 }  // namespace understudy::raft

@@ -34,15 +34,13 @@ void follow(follower_actor* self, node_id leader) {
 }
 
 /// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
-/// of another. Its status shows an election instead, as that of a candidate would, so that neither
-/// the verdict nor /readyz relies on a leader that has ended.
-void hide_silent_leader(follower_actor* self, message::ServiceStatus::Builder status) {
+/// of another. It has no leader nevertheless once that leader is silent.
+void add_leader_silence(follower_actor* self, replica_facts& facts) {
   const auto silence = self->now() - self->state.last_contact;
-  const auto& timing = self->node().timing;
   if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
-  if (mutant(bug::witness_names_ended_leader) && silence <= election_grace(timing)) return;
-  status.setLeader("");
-  status.setElecting(silence <= election_grace(timing));
+  if (mutant(bug::witness_names_ended_leader) && silence <= election_grace(self->node().timing))
+    return;
+  facts.leaderless_for = silence;
 }
 
 /// Enters a newer epoch and persists `new_vote`, which may name no candidate. Calls `on_done` when
@@ -115,6 +113,9 @@ void track_catch_up(follower_actor* self, log_index leader_commit) {
 void record_leader_status(follower_actor* self, message::AppendRequest::Reader request) {
   auto& store = self->store();
   store.leader_cannot_commit = request.getCannotCommit();
+  // The group commits without this replica, so it could not spare another voter.
+  if (store.log->is_full() && log_index{request.getCommit()} > store.log->last_index())
+    store.catch_up.restart();
   if (!request.hasVoters()) return;
   store.is_named_voter = false;
   for (const auto each : request.getVoters())
@@ -375,7 +376,7 @@ caf::behavior follower(follower_actor* self) {
       std::move(table),
       {.on_node_status =
            [self](const node_status_changed& m) { election_timer::on_node_status(self, m); },
-       .on_status = std::bind_front(hide_silent_leader, self)});
+       .add_facts = std::bind_front(add_leader_silence, self)});
 }
 
 }  // namespace understudy::raft

@@ -358,6 +358,10 @@ caf::behavior leader(leader_actor* self) {
              s.transfer.start_to_any();
            },
        .on_status = [self](auto status) { replicator::fill_status(self, status); },
+       .add_facts =
+           [self](replica_facts& facts) {
+             facts.quorum_problem = self->state.quorum_loss.problem(*self);
+           },
        .on_view_changed = [self] { on_view_changed(self); }});
 }
 

@@ -289,7 +289,8 @@ class startup_recovery {
         lost_end_.value_or(directory_ + ": these files are a copy or damaged,") +
             " and may lack writes that this replica has acknowledged" +
             (peers_ == peer_replicas::none ? ""
-                                           : ": the replica rejoins the quorum after catching up"));
+                                           : ": the replica rejoins the quorum after catching up"),
+        {{"event", lost_end_ ? "log_damaged" : "files_copied"}});
   }
 
   static bool is_only_voter(const replica_store& store, const raft::recovery_state& recovery) {
@@ -367,7 +368,7 @@ class startup_recovery {
       if (!files) return failure{files.error().code, reason + "; " + files.error().text};
       text += "; the old files are kept in " + files->pattern();
     }
-    ports_.log->write(severity::event, text + ": " + reason);
+    ports_.log->write(severity::event, text + ": " + reason, {{"event", "log_damaged"}});
     if (std::exchange(next.diverged, false))
       if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
         return stored.error();

@@ -258,11 +258,14 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
   table.add(recovery_state_handler(this));
   table.add(transfer_rejection_handler(this));  // Has no effect if the role has its own handler.
   table.add(on<message::StatusRequest>(
-      [this, add_status = std::move(hooks.on_status)](auto, const understudy::sender& from) {
+      [this, add_status = std::move(hooks.on_status), add_facts = std::move(hooks.add_facts)](
+          auto, const understudy::sender& from) {
+        auto facts = collect_facts();
+        if (add_facts) add_facts(facts);
         (void)send_frame<message::ServiceStatus>(
             from.reply_address(), epoch(),
             [&](message::ServiceStatus::Builder status) {
-              fill_status(status);
+              fill_status(status, facts);
               if (add_status) add_status(status);
             },
             128);
@@ -383,45 +386,73 @@ std::string role_base::describe_membership() const {
   return {};
 }
 
-message::Role role_base::status_role() const {
-  if (role_ == role::frozen) return message::Role::FROZEN;
+membership role_base::current_membership() const {
+  const bool counts = store_->recovery.counts_for_quorum();
+  const auto is_named_voter = store_->is_named_voter;
   // The leader's quorums depend on a new voter even before the promotion has reached its log.
-  const bool is_promoted = store_->is_named_voter == true && store_->recovery.counts_for_quorum();
-  if (is_joining() && (!is_promoted || mutant(bug::promoted_voter_joining)))
-    return message::Role::JOINING;
-  if (role_ == role::candidate && !store_->recovery.counts_for_quorum())
-    return message::Role::RECOVERING;
+  const bool is_promoted = is_named_voter == true && counts && !mutant(bug::promoted_voter_joining);
+  if (is_joining() && !is_promoted)
+    return counts || is_named_voter ? membership::non_voter : membership::in_doubt;
+  if (role_ != role::leader && role_ != role::candidate && is_retired())
+    return membership::non_voter;
+  if (counts || is_named_voter == true ||
+      !rules::is_retiring(group_->assignment_or_all_nodes(), node().id))
+    return membership::voter;
+  return is_named_voter ? membership::non_voter : membership::in_doubt;
+}
+
+replica_facts role_base::collect_facts() const {
+  const auto assigned = group_->assignment_or_all_nodes();
+  const bool has_stuck_leader =
+      role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit;
+  replica_facts facts{
+      .role = role_,
+      .membership = current_membership(),
+      .is_retiring = rules::is_retiring(assigned, node().id) || is_retired(),
+      .has_lost_data = !store_->recovery.counts_for_quorum(),
+      .is_only_copy_lost = role_ != role::bootstrap && !store_->recovery.counts_for_quorum() &&
+                           !store_->recovery.can_vote() && assigned.involved_nodes().size() == 1,
+      .is_caught_up = store_->catch_up.is_caught_up(),
+      .is_disk_full = store_->log->is_full(),
+      .marker = marker_cause(store_->state->get(restore_marker_key)),
+      .quorum_problem = has_stuck_leader ? condition_cause::CANNOT_COMMIT : condition_cause::NONE};
+  if (leader_.is_none()) facts.leaderless_for = now() - store_->leaderless_since.value_or(now());
+  return facts;
+}
+
+message::Role role_base::status_role(const replica_facts& facts) const {
+  if (role_ == role::frozen) return message::Role::FROZEN;
+  if (facts.membership != membership::voter && is_joining()) return message::Role::JOINING;
+  if (role_ == role::candidate && facts.has_lost_data) return message::Role::RECOVERING;
   if (role_ != role::follower) return static_cast<message::Role>(role_);
-  const bool is_cancelled_learner =
-      store_->is_named_voter == false && !store_->recovery.counts_for_quorum() &&
-      rules::is_retiring(group_->assignment_or_all_nodes(), node().id);
-  if (is_retired() || is_cancelled_learner) return message::Role::RETIRING;
-  if (!store_->recovery.counts_for_quorum()) return message::Role::RECOVERING;
+  if (facts.membership == membership::non_voter) return message::Role::RETIRING;
+  if (facts.has_lost_data) return message::Role::RECOVERING;
   return store_->recovery.witness ? message::Role::WITNESS : message::Role::FOLLOWER;
 }
 
-void role_base::fill_status(message::ServiceStatus::Builder status) {
+void role_base::fill_status(message::ServiceStatus::Builder status, const replica_facts& facts) {
+  const auto grace = election_grace(node().timing);
+  write_condition(status, condition_of(facts, grace));
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
   fill_disk_status(status, log(), store_->losses.get());
   fill_key_usage(status, store_->sessions.key_usage(group_time_ms()));
-  status.setRole(status_role());
+  status.setRole(status_role(facts));
   status.setEpoch(epoch().value);
-  if (!leader_.is_none()) status.setLeader(name_of(leader_));
+  if (!facts.leaderless_for) status.setLeader(name_of(leader_));
   fill_members(status);
-  status.setCaughtUp(store_->catch_up.is_caught_up() && store_->recovery.counts_for_quorum());
+  status.setCaughtUp(facts.is_caught_up && !facts.has_lost_data);
   if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
     status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
                                       store_->catch_up.target().value_or(log_index{}).value));
   // A replica that does not vote has nothing to catch up on, once the leader has confirmed that.
   if (status.getRole() == message::Role::JOINING)
-    status.setCaughtUp(store_->is_named_voter.has_value() || store_->recovery.counts_for_quorum());
+    status.setCaughtUp(facts.membership == membership::non_voter);
   if (role_ == role::follower && !leader_.is_none() && store_->leader_cannot_commit) {
     status.setCannotCommit(true);
     if (!status.hasReason()) status.setReason("the leader " + name_of(leader_) + " cannot commit");
   }
-  status.setElecting(store_->leaderless_since &&
-                     now() - *store_->leaderless_since < election_grace(node().timing));
+  status.setElecting(facts.leaderless_for && *facts.leaderless_for < grace);
   status.setLastEpoch(log().last_epoch().value);
   status.setIncomplete(log().last_index() < store_->consistent_index);
   if (const auto* reason = marker_reason(store_->state->get(restore_marker_key)))

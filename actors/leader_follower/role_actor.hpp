@@ -10,6 +10,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/leader_follower/condition.hpp"
 #include "actors/leader_follower/election/voting_rules.hpp"
 #include "actors/leader_follower/group.hpp"
 #include "actors/leader_follower/roles.hpp"
@@ -43,6 +44,8 @@ struct role_hooks {
   std::function<void()> on_stop = {};  ///< Called on shutdown. If null, the role ends immediately.
   /// Adds role-specific fields to a status reply.
   std::function<void(message::ServiceStatus::Builder)> on_status = {};
+  /// Adds what only this role knows to the facts from which the replica's condition is derived.
+  std::function<void(replica_facts&)> add_facts = {};
   /// Called after the node has published a new cluster view. Only a leader acts on the view.
   std::function<void()> on_view_changed = {};
 };
@@ -156,10 +159,12 @@ class role_base : public supervised_role, public inspectable {
   void publish_size();
   void on_view_changed();
   void run_export_step(const export_snapshot& request);
-  void fill_status(message::ServiceStatus::Builder status);
+  replica_facts collect_facts() const;
+  void fill_status(message::ServiceStatus::Builder status, const replica_facts& facts);
   /// Returns true if a move is adding this replica, which is not a voter yet.
   bool is_joining() const;
-  message::Role status_role() const;
+  raft::membership current_membership() const;
+  message::Role status_role(const replica_facts& facts) const;
   std::string describe_membership() const;
   void fill_members(message::ServiceStatus::Builder status) const;
 

@@ -218,9 +218,9 @@ class leader final : public node_actor {
 
   void send_status(const understudy::sender& to) {
     const auto fill = [this](message::ServiceStatus::Builder status) {
-      core_->fill_status(status);
-      if (const auto executor = router_->executor(); !executor.is_none())
-        status.setLeader(node().name_of(executor));
+      // With `all`, a write waits only for the reachable nodes, which must be a majority.
+      const auto writes = std::min(group_.required_acks(group_.acknowledge), group_.majority());
+      core_->fill_status(status, {.executor = router_->executor(), .write_quorum = writes});
       if (const auto reason = waiting_reason(); !reason.empty()) status.setReason(reason);
     };
     (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 128);

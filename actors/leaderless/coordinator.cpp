@@ -368,7 +368,9 @@ class coordinator final : public node_actor {
     const auto reason =
         rejects ? multi_writer::quorum_unavailable_text(needed, group_.replicas().size(), available)
                 : "";
-    post(replica_, report_status{to, executor, reason,
+    post(replica_, report_status{to,
+                                 {executor, reads, writes, rejects},
+                                 reason,
                                  available >= writes && availability_.check_write(writes, false)});
   }
 
@@ -412,11 +414,13 @@ multi_writer::proxy_settings proxy_settings_of(const settings& options,
                                                acknowledgement acknowledge) {
   using level = read_policy::kind;
   const auto reads = options.reads.mode;
-  const bool reads_locally = reads == level::local || reads == level::configured;
-  const bool needs_quorum = acknowledge == acknowledgement::async && !reads_locally;
-  return {options.client_coordinates, reads == level::all ? acknowledgement::all
-                                      : needs_quorum      ? acknowledgement::quorum
-                                                          : acknowledge};
+  const bool reads_locally = reads == level::local ||
+                             (reads == level::configured && acknowledge == acknowledgement::async);
+  return {options.client_coordinates,
+          reads == level::all ? acknowledgement::all
+          : reads_locally     ? acknowledgement::async
+                              : acknowledgement::quorum,
+          acknowledge};
 }
 
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,

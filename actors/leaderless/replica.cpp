@@ -108,13 +108,14 @@ class replica final : public node_actor {
 
   void send_status(const report_status& command) {
     const auto fill = [&](message::ServiceStatus::Builder status) {
-      core_->fill_status(status);
+      auto routing = command.routing;
+      routing.lacks_quorum &= core_->is_serving();
+      core_->fill_status(status, routing);
       status.setPeerDisksFull(command.peer_disks_full || is_majority_at_disk_reserve());
-      if (core_->is_serving() && !command.rejection.empty()) {
+      if (routing.lacks_quorum) {
         status.setRole(message::Role::REJECTING);
         return status.setReason(command.rejection);
       }
-      if (!command.executor.is_none()) status.setLeader(node().name_of(command.executor));
       if (!waiting_reason_.empty()) status.setReason(waiting_reason_);
     };
     (void)send_frame<message::ServiceStatus>(command.client.reply_address(), {}, fill, 128);

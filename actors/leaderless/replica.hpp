@@ -11,6 +11,7 @@
 
 #include <understudy/actor.hpp>
 
+#include "actors/multi_writer/condition.hpp"
 #include "actors/multi_writer/replication/replication_progress.hpp"
 #include "actors/multi_writer/requests/request_executor.hpp"
 
@@ -46,7 +47,7 @@ struct adopt_assignment {
 /// Makes the replica send a ServiceStatus to `client`, including the coordinator's view.
 struct report_status {
   sender client;
-  node_id executor;       ///< The replica that executes this node's requests, or none.
+  multi_writer::routing_facts routing;
   std::string rejection;  ///< Why the service's default quorums cannot be met, or empty.
   bool peer_disks_full = false;
 };

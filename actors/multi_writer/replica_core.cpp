@@ -490,9 +490,34 @@ void replica_core::run_export_step(const export_snapshot& request) {
 
 // -- Status and shutdown
 
-void replica_core::fill_status(message::ServiceStatus::Builder status) const {
+replica_facts replica_core::collect_facts(const routing_facts& routing) const {
+  replica_facts facts{.node = self_.node().id,
+                      .phase = is_merging() ? replica_phase::catching_up : phase_,
+                      .is_sole_replica = group_.assignment.involved_nodes().size() == 1,
+                      .is_caught_up = catch_up_.is_caught_up(),
+                      .routing = routing};
+  if (!open_) return facts;
+  facts.role =
+      role() == replica_role::replica && is_switching_in() ? replica_role::joining : role();
+  const auto& peers = open_->replication.peers();
+  const std::size_t with_room = std::ranges::count_if(peers.all(), [&](const peer_state& each) {
+    return each.role == replica_role::replica && peers.is_reachable(each) && !each.disk_full;
+  });
+  facts.is_left_behind = open_->data->log().changes().is_full() && routing.write_quorum > 1 &&
+                         with_room >= routing.write_quorum;
+  if (facts.phase == replica_phase::serving && facts.role == replica_role::replica)
+    facts.marker = marker_cause(open_->data->records().get(restore_marker_key).value);
+  return facts;
+}
+
+void replica_core::fill_status(message::ServiceStatus::Builder status,
+                               const routing_facts& routing) const {
+  const auto facts = collect_facts(routing);
+  write_condition(status, condition_of(facts));
   fill_settings(status, self_.node(), group_);
-  switch (is_merging() ? replica_phase::catching_up : phase_) {
+  if (!routing.executor.is_none() && !routing.lacks_quorum)
+    status.setLeader(self_.node().name_of(routing.executor));
+  switch (facts.phase) {
     case replica_phase::opening: status.setRole(message::Role::OPENING); break;
     case replica_phase::damaged:
       status.setRole(message::Role::DAMAGED);
@@ -505,15 +530,17 @@ void replica_core::fill_status(message::ServiceStatus::Builder status) const {
   fill_state(status, self_.node(), *open_->data, open_->replication.peers());
   status.setOutdated(open_->replication.is_outdated());
   status.setIncomplete(!open_->data->log().is_initialized());
-  if (role() != replica_role::replica || is_switching_in()) {
-    status.setRole(role() == replica_role::retiring ? message::Role::RETIRING
-                                                    : message::Role::JOINING);
+  if (facts.role != replica_role::replica) {
+    status.setRole(facts.role == replica_role::retiring ? message::Role::RETIRING
+                                                        : message::Role::JOINING);
     status.setCaughtUp(true);  // The node forwards its requests.
     return;
   }
   status.setCaughtUp(is_serving() && catch_up_.is_caught_up());
   if (!status.getCaughtUp() && phase_ != replica_phase::stopping)
     status.setReason(catch_up_reason());
+  if (facts.is_left_behind)
+    status.setReason("the disk of " + self_.node().name + " is full, so it misses the writes");
   if (!is_serving() || is_merging()) return;
   if (const auto* reason = marker_reason(open_->data->records().get(restore_marker_key).value))
     status.setReason(reason);

@@ -11,6 +11,7 @@
 ///
 /// Receives SyncStatus, EntryBatches and the messages of snapshot transfers from peers.
 
+#include "actors/multi_writer/condition.hpp"
 #include "actors/multi_writer/conflicts/lost_write_tracker.hpp"
 #include "actors/multi_writer/moves/move_participant.hpp"
 #include "actors/multi_writer/replica_inspection.hpp"
@@ -29,8 +30,6 @@
 #include "messages/status.capnp.h"
 
 namespace understudy::multi_writer {
-
-enum class replica_phase : unsigned char { opening, damaged, catching_up, serving, stopping };
 
 class replica_core {
  public:
@@ -59,8 +58,8 @@ class replica_core {
   /// Returns true if the log's writes wait for the disk for more than half the request timeout, and
   /// afterwards until the replica has caught up. Another replica should then execute the requests.
   bool is_disk_stalled() const { return missed_vector_.has_value(); }
-  /// Describes the state for the operator, apart from the field `leader`.
-  void fill_status(message::ServiceStatus::Builder status) const;
+  /// Describes the state for the operator.
+  void fill_status(message::ServiceStatus::Builder status, const routing_facts& routing) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.
   void run_export_step(const export_snapshot& request);
   /// Follows the group's new assignment, which replaces `previous`.
@@ -130,6 +129,7 @@ class replica_core {
   void track_disk_stall();
   void track_catch_up();
   std::string catch_up_reason() const;
+  replica_facts collect_facts(const routing_facts& routing) const;
   void report_disk_and_metrics();
   void notify();
   void schedule_flush();

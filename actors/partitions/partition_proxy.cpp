@@ -1,5 +1,6 @@
 #include "actors/partitions/partition_proxy.hpp"
 
+#include "actors/replica/condition.hpp"
 #include "actors/replica/leader_tracker.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "actors/replica/reporting.hpp"
@@ -114,9 +115,15 @@ class partition_proxy final : public node_actor {
       status.setRole(message::Role::PROXY);
       status.setCaughtUp(!is_waiting());
       status.setMembersCommitted(true);
-      if (is_waiting()) return status.setReason(waiting_reason_);
-      if (const auto obstacle = tracker_.obstacle(); !obstacle.empty())
-        return status.setReason(obstacle);
+      if (const auto reason = is_waiting() ? waiting_reason_ : tracker_.obstacle();
+          !reason.empty()) {
+        write_condition(status, {service_state::REFUSES, vote_state::NONE,
+                                 is_waiting()              ? condition_cause::OPENING
+                                 : tracker_.is_confirmed() ? condition_cause::CANNOT_COMMIT
+                                                           : condition_cause::NO_LEADER});
+        return status.setReason(reason);
+      }
+      write_condition(status, {service_state::FORWARDS, vote_state::NONE});
       if (!tracker_.is_confirmed()) return;
       status.setLeader(node().name_of(notice.leader));
       status.setEpoch(notice.epoch.value);

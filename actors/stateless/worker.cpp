@@ -1,6 +1,7 @@
 #include "actors/stateless/worker.hpp"
 
 #include "actors/replica/client_messages.hpp"
+#include "actors/replica/condition.hpp"
 #include "actors/replica/memory_admission.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "actors/replica/replica_interface.hpp"
@@ -177,6 +178,10 @@ void stateless_worker::send_status(const understudy::sender& to) {
         status.setName(service_.name());
         status.setRole(is_stopping() ? message::Role::DRAINING : message::Role::ACTIVE);
         status.setCaughtUp(true);
+        write_condition(
+            status, is_stopping() ? replica_condition{service_state::REFUSES, vote_state::NONE,
+                                                      condition_cause::STOPPING}
+                                  : replica_condition{service_state::SERVES, vote_state::CURRENT});
       },
       64);
 }

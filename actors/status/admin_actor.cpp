@@ -1,7 +1,5 @@
 #include "actors/status/admin_actor.hpp"
 
-#include "runtime/cluster/node_settings.hpp"
-
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -92,14 +90,7 @@ class admin_actor final : public node_actor {
       for (const auto& each : next.cluster->nodes)
         next.deaf_to[each.id] = node().links->deaf_to(each.id);
     for (const auto& each : node().failures->current(now(), node().timing.request_timeout))
-      if (each.is_unserved &&
-          !(node().settings && node().settings->started().find_singleton(each.group)))
-        next.unserved.push_back(each.group);
-    if (node().settings)
-      for (const auto& each : node().settings->started().services)
-        if (each.replication == replication_pattern::leader_leader &&
-            each.acknowledge == acknowledgement::async)
-          next.without_quorum.push_back(each.name);
+      if (each.is_unserved) next.unserved.push_back(each.group);
     const auto snapshot = std::make_shared<const node_snapshot>(std::move(next));
     for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot);
   }

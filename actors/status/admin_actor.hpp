@@ -52,10 +52,8 @@ struct node_snapshot {
   std::uint64_t first_view_version = 0;  ///< See view_cell::first_version().
   /// For each node, the running nodes that do not hear it. Empty unless a link is cut.
   std::map<node_id, std::vector<node_id>> deaf_to = {};
-  /// The unserved partitions (request_failures.hpp). Omits singletons, which /readyz ignores.
+  /// The group_name() of each unserved partition (request_failures.hpp), in ascending order.
   std::vector<std::string> unserved = {};
-  /// The services with asynchronous leader-leader replication, in which any replica serves alone.
-  std::vector<std::string> without_quorum = {};
 };
 
 /// Requests a snapshot of the node's status.

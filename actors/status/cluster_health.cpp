@@ -1,11 +1,17 @@
 #include "actors/status/cluster_health.hpp"
 
 #include "actors/active_passive/address_follows_leader.hpp"
+#include "actors/cluster/recovery_plan.hpp"
 #include "runtime/config/failure_domains.hpp"
+#include "runtime/node/finding_code.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <utility>
 
 namespace understudy {
@@ -54,8 +60,7 @@ service_layout layout_of_service(const service_config& service) {
     case replication_pattern::leader_leader: layout.type = layout_kind::leader_leader; break;
     case replication_pattern::leaderless: layout.type = layout_kind::leaderless;
   }
-  layout.reads_need = default_read_quorum(service);
-  layout.needs = std::max(layout.reads_need, default_write_quorum(service));
+  layout.needs = std::max(default_read_quorum(service), default_write_quorum(service));
   return layout;
 }
 
@@ -81,7 +86,10 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
   };
   for (const auto& each : observations)
     nodes.push_back(
-        {each.name, each.status ? node_presence::up : node_presence::unreachable, each.status});
+        {.name = each.name,
+         .presence = each.status ? node_presence::up : node_presence::unreachable,
+         .status = each.status,
+         .has_stalled_disk = each.status && has_notice(*each.status, finding_code::disk_stalled)});
   for (const auto& name : layout.nodes) add(name);
   for (const auto& each : observations) {
     if (!each.status) continue;
@@ -112,333 +120,291 @@ std::vector<partition_reports> reports_about(const service_layout& service,
   return reports;
 }
 
-/// Returns `service` with the lowest levels that a node still runs with, because `acknowledge` and
-/// `reads` change only at a restart. A replica reports its write level. Its read level is unknown,
-/// but a replica without a read quorum names no executor.
-service_layout with_running_levels(service_layout service, const std::vector<node_health>& nodes) {
-  using enum service_layout::quorum;
-  const bool is_leaderless = service.type == layout_kind::leaderless;
-  if (!is_leaderless && service.type != layout_kind::leader_leader) return service;
-  const auto prefix = "service." + service.name;
-  bool awaits_restart = false;
-  auto lowest = is_leaderless ? all : majority;
-  for (const auto& node : nodes) {
-    if (!node.status) continue;
-    for (const auto key : node.status->getRestartKeys())
-      awaits_restart |= key == prefix + ".acknowledge" || key == prefix + ".reads";
-    for (const auto report : node.status->getServices()) {
-      if (report.getName() != service.name) continue;
-      if (report.getAcknowledge() == "async") lowest = one;
-      if (report.getAcknowledge() == "quorum") lowest = std::min(lowest, majority);
-    }
+/// The ids of the nodes, and the links that fail.
+class node_links {
+ public:
+  explicit node_links(const std::vector<node_health>& nodes) {
+    for (const auto& node : nodes) ids.push_back(node_id_of(node.name));
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      for (const auto other : nodes[i].status.value_or(message::NodeStatus::Reader{}).getNodes())
+        if (const auto at = position_of(nodes, other.getName());
+            at && other.getState() != "alive" && nodes[*at].presence != node_presence::unreachable)
+          deaf_.emplace(ids[i], ids[*at]);
   }
-  if (!awaits_restart) return service;
-  service.needs = lowest;
-  service.reads_need = one;
-  return service;
-}
 
-bool is_working_role(message::Role role) {
-  using message::Role;
-  constexpr Role working[] = {Role::LEADER,  Role::FOLLOWER, Role::CANDIDATE,
-                              Role::WITNESS, Role::REPLICA,  Role::REJECTING,
-                              Role::ACTIVE,  Role::PASSIVE,  Role::INELIGIBLE};
-  return std::ranges::count(working, role) > 0;
-}
+  bool are_intact() const { return deaf_.empty(); }
+  bool hears(node_id listener, node_id speaker) const {
+    return !deaf_.contains({listener, speaker});
+  }
 
-/// Applies the rules of one service's pattern to the reports about one partition.
+  std::vector<node_id> ids;  ///< In the order of the nodes.
+
+ private:
+  std::set<std::pair<node_id, node_id>> deaf_;
+};
+
+/// Assesses one partition in three steps: who is a member, on whom a quorum can count, and whether
+/// an executor has its quorum.
 class partition_assessor {
  public:
   partition_assessor(const cluster_layout& layout, const service_layout& service,
-                     const std::vector<node_health>& nodes, const partition_reports& reports)
-      : layout_(layout),
-        service_(service),
-        nodes_(nodes),
-        reports_(reports),
-        is_voter_(nodes.size()) {
-    health_.replicas.resize(nodes.size());
-    for (std::size_t i = 0; i < nodes.size(); ++i)
-      if (reports[i]) health_.replicas[i].role = reports[i]->getRole();
-  }
+                     const std::vector<node_health>& nodes, const node_links& links,
+                     const partition_reports& reports)
+      : layout_(layout), service_(service), nodes_(nodes), links_(links), reports_(reports) {}
 
-  partition_health assess(std::uint32_t partition) {
-    const auto* row = layout_.view->find_assignment(service_.name, partition);
-    const bool is_raft = service_.type == layout_kind::leader_follower;
-    if (is_raft || service_.has_holder()) health_.leader = find_leader();
-    if (!is_raft || !add_raft_members()) add_assigned_members(row);
-    if (row != nullptr) mark_moving_replicas(*row);
+  partition_health assess(std::uint32_t partition) && {
+    row_ = layout_.view->find_assignment(service_.name, partition);
+    for (const auto& report : reports_)
+      health_.replicas.push_back(report ? replica_health{report->getRole(), read_condition(*report)}
+                                        : replica_health{});
+    if (is_raft() || service_.has_holder()) health_.leader = find_leader();
+    if (!is_raft() || !add_raft_members()) add_assigned_members();
     add_lag();
-    if (is_raft && row != nullptr) add_absent_voters(*row);
-    if (service_.type == layout_kind::stateless) add_last_resort();
-    count_replicas();
-    health_.needed = service_.quorum_of(health_.voters);
-    health_.is_frozen = is_raft && row != nullptr && awaits_recovery(*row);
-    health_.cannot_commit =
-        health_.leader && reports_[*health_.leader] && reports_[*health_.leader]->getCannotCommit();
-    const bool is_split = !is_raft && !service_.has_holder() && !has_linked_quorum();
-    // Without a quorum, a holder still serves until its lease expires.
-    if ((health_.serving < health_.needed && !service_.has_holder()) || !has_executor() ||
-        health_.cannot_commit || is_split) {
-      health_.level = health_level::unavailable;
-      find_reason();
-      if (is_split && health_.serving >= health_.needed)
-        health_.reason = "the replicas cannot reach each other";
-      if (is_raft && !health_.leader && !health_.is_frozen) find_blocking_voter();
+    for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
+    health_.needed = count_needed();
+    health_.outage = find_marker();
+    if (!health_.outage && !is_available()) {
+      health_.outage = explain_outage();
       health_.leader.reset();
     }
+    if (health_.outage) health_.level = health_level::unavailable;
     return std::move(health_);
   }
 
  private:
+  bool is_raft() const { return service_.type == layout_kind::leader_follower; }
   bool is_reachable(std::size_t node) const {
     return nodes_[node].presence != node_presence::unreachable;
   }
-
-  /// A group whose first start waits for a node that has left the cluster needs a recovery too.
-  bool awaits_recovery(const assignment& row) const {
-    if (row.step == move_step::frozen) return true;
-    if (health_.leader) return false;
-    const auto has_left = [this](node_id node) { return layout_.view->find(node) == nullptr; };
-    return row.surviving_disk != 0 ||
-           (std::ranges::count(health_.replicas, message::Role::BOOTSTRAP, &replica_health::role) >
-                0 &&
-            std::ranges::any_of(row.involved_nodes(), has_left));
+  const replica_condition& condition(std::size_t node) const {
+    return health_.replicas[node].condition;
   }
 
-  /// Returns the leader or holder with the highest epoch. Another replica's word counts only for a
-  /// reachable node whose own role is unknown.
+  /// Returns the executor that `node` names, if it confirms that, or is reachable without a report.
+  std::optional<std::size_t> executor_of(std::size_t node) const {
+    if (condition(node).service == service_state::SERVES) return node;
+    const auto named =
+        reports_[node] ? position_of(nodes_, reports_[node]->getLeader()) : std::nullopt;
+    if (!named || named == node) return named;
+    return is_reachable(*named) && condition(*named).service == service_state::UNKNOWN
+               ? named
+               : std::nullopt;
+  }
+
+  /// Returns the leader or holder with the highest epoch.
   std::optional<std::size_t> find_leader() const {
     std::optional<std::size_t> leader;
-    std::uint64_t leader_epoch = 0;
-    for (const auto& report : reports_) {
-      if (!report || report->getRole() == message::Role::PROXY) continue;
-      const auto named = position_of(nodes_, report->getLeader());
-      if (!named || !is_reachable(*named) || (leader && report->getEpoch() <= leader_epoch))
-        continue;
-      const auto role = health_.replicas[*named].role;
-      if (role != message::Role::LEADER && role != message::Role::ACTIVE &&
-          role != message::Role::UNKNOWN)
-        continue;
-      leader = named;
-      leader_epoch = report->getEpoch();
-    }
+    std::uint64_t epoch = 0;
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (const auto named = executor_of(i);
+          named && (!leader || reports_[i]->getEpoch() > epoch)) {
+        leader = named;
+        epoch = reports_[i]->getEpoch();
+      }
     return leader;
   }
+
+  // -- 1. The members
 
   /// Takes the members from the leader, or else from the replica with the longest log. Returns
   /// false if no replica knows the members.
   bool add_raft_members() {
     std::optional<replica_report> source;
-    for (const auto& report : reports_)
-      if (report && report->getRole() != message::Role::PROXY && report->getMembers().size() > 0 &&
-          (!source || report->getLastIndex() > source->getLastIndex()))
-        source = report;
-    if (health_.leader)
-      if (const auto& own = reports_[*health_.leader]; own && own->getMembers().size() > 0)
-        source = own;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!reports_[i] || reports_[i]->getMembers().size() == 0) continue;
+      if (!source || health_.leader == i || reports_[i]->getLastIndex() > source->getLastIndex())
+        source = reports_[i];
+      if (health_.leader == i) break;
+    }
     if (!source) return false;
     for (auto member : source->getMembers()) {
       const bool votes = !member.getKind().startsWith("learner");
-      health_.voters += votes ? 1 : 0;
-      if (const auto at = position_of(nodes_, member.getName())) {
-        health_.replicas[*at].is_member = true;
-        is_voter_[*at] = votes;
-      }
+      const auto at = position_of(nodes_, member.getName());
+      health_.voters += votes;
+      health_.departed += votes && !at;
+      if (at) health_.replicas[*at].is_member = true;
+      if (at) health_.replicas[*at].is_voter = votes;
     }
     return true;
   }
 
-  /// Takes the members from `row`. Without an assignment, all active nodes are members. A replica
-  /// whose node has left the cluster still adds to the size of a quorum, until a move replaces it.
-  void add_assigned_members(const assignment* row) {
+  /// Without an assignment, all active nodes are members. A replica whose node has left the cluster
+  /// still adds to the size of a quorum, until a move replaces it.
+  void add_assigned_members() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      const auto& name = nodes_[i].name;
-      if (row ? !row->has_replica(node_id_of(name)) : !is_active_node(layout_, name)) continue;
-      is_voter_[i] = health_.replicas[i].is_member = true;
-      ++health_.voters;
+      auto& replica = health_.replicas[i];
+      replica.is_voter = replica.is_member =
+          row_ ? row_->has_replica(links_.ids[i]) : is_active_node(layout_, nodes_[i].name);
+      health_.voters += replica.is_voter;
     }
-    if (row == nullptr) return;
-    health_.has_departed_replica = std::ranges::any_of(row->involved_nodes(), [this](node_id each) {
-      return layout_.view->find(each) == nullptr;
-    });
-    if (service_.type == layout_kind::leader_follower) return;
-    health_.departed = std::ranges::count_if(row->replicas, [this](node_id id) {
-      return std::ranges::none_of(nodes_, [id](auto& each) { return node_id_of(each.name) == id; });
-    });
+    if (row_ == nullptr) return;
+    health_.departed = row_->replicas.size() - std::min(row_->replicas.size(), health_.voters);
     health_.voters += health_.departed;
   }
 
-  /// The reports are not simultaneous with the view. A node with a newer view may already take part
-  /// in the next move, and a node with an older view may not have started its new replica yet.
-  void mark_moving_replicas(const assignment& row) {
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      auto& replica = health_.replicas[i];
-      if (!replica.is_member && !row.is_moving() && row.retiring.empty()) continue;
-      const auto id = node_id_of(nodes_[i].name);
-      const auto version = nodes_[i].status ? nodes_[i].status->getViewVersion() : 0;
-      // A replica whose node has only its provisional view has lost its disk, which no move
-      // excuses.
-      if (version > 0 && version >> 48 == 0 && layout_.view->generation() > 0 &&
-          std::ranges::count(row.joining, id) == 0)
-        continue;
-      const bool is_settled = is_settled_replica(row, id);
-      const bool is_ahead =
-          version > layout_.view->version && (!is_settled || !is_working_role(replica.role));
-      const bool lags = version > 0 && version < row.since(id);
-      replica.is_moving =
-          (row.involves(id) && !is_settled) || (replica.is_member && (is_ahead || lags));
-    }
-  }
+  // -- 2. The votes
 
-  /// With several writers, each writer reports how far the other replicas lag behind the writer.
+  /// A Raft leader reports how far the other replicas lag. With several writers, each writer does.
   void add_lag() {
-    for (std::size_t i = 0; i < reports_.size(); ++i) {
-      if (!reports_[i] || (service_.type == layout_kind::leader_follower && health_.leader != i))
-        continue;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (!reports_[i] || (is_raft() && health_.leader != i)) continue;
       for (auto follower : reports_[i]->getReplicas()) {
         const auto at = position_of(nodes_, follower.getNode());
         if (!at) continue;
         auto& replica = health_.replicas[*at];
         replica.lag_entries = std::max(replica.lag_entries, follower.getLagEntries());
         replica.is_behind |= follower.getLagMillis() >= lagging_ms;
-        // The follower's own report is more current.
-        replica.is_recovering |= follower.getRecovering() && !is_working_role(replica.role);
+        // A replica that has lost its disk may not know that it is a voter.
+        if (follower.getRecovering() && replica.is_voter && !has_vote(*at))
+          replica.condition.vote = vote_state::LOST;
       }
     }
   }
 
-  /// A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
-  void add_absent_voters(const assignment& row) {
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      const auto& status = nodes_[health_.leader.value_or(i)].status;
-      const bool is_row_current = status && status->getViewVersion() == layout_.view->version;
-      if (is_row_current && !is_voter_[i] && is_settled_replica(row, node_id_of(nodes_[i].name)))
-        health_.replicas[i].is_member = health_.replicas[i].is_behind = true;
+  bool has_vote(std::size_t node) const {
+    return condition(node).vote == vote_state::CURRENT ||
+           condition(node).vote == vote_state::BEHIND;
+  }
+
+  /// The reports are not simultaneous with the view. A node with a newer view may already take part
+  /// in the next move, and a node with an older view may not have started its new replica yet.
+  bool is_moving(std::size_t node) const {
+    const auto id = links_.ids[node];
+    if (row_ == nullptr) return false;
+    const bool is_settled = is_settled_replica(*row_, id);
+    if (row_->involves(id) && !is_settled) return true;
+    const auto version = nodes_[node].status ? nodes_[node].status->getViewVersion() : 0;
+    const bool is_ahead = version > layout_.view->version &&
+                          (!is_settled || condition(node).vote != vote_state::CURRENT);
+    return health_.replicas[node].is_member &&
+           (is_ahead || (version >= first_view_version(1) && version < row_->since(id)));
+  }
+
+  void judge_replica(std::size_t node) {
+    auto& replica = health_.replicas[node];
+    replica.is_moving = is_moving(node);
+    // A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
+    const auto& judge = nodes_[health_.leader.value_or(node)].status;
+    if (row_ && !replica.is_voter && is_settled_replica(*row_, links_.ids[node]) && judge &&
+        judge->getViewVersion() == layout_.view->version)
+      replica.is_member = replica.is_behind = true;
+    const auto vote = replica.condition.vote;
+    const bool is_lost = replica.is_voter && is_reachable(node) &&
+                         (vote == vote_state::LOST || vote == vote_state::ABSTAINS) &&
+                         (is_raft() || !replica.is_moving);
+    replica.is_behind =
+        is_lost || (replica.is_member && !replica.is_moving && nodes_[node].status &&
+                    (replica.is_behind || vote != vote_state::CURRENT));
+    if (replica.is_member && (replica.is_behind || !is_reachable(node)))
+      health_.level = health_level::degraded;
+    // A replica without a report is presumed to work while its node sends heartbeats.
+    if (replica.is_voter && is_reachable(node) && !is_lost &&
+        (has_vote(node) || replica.is_moving ||
+         replica.condition.service == service_state::UNKNOWN)) {
+      counting_.push_back(links_.ids[node]);
+      if (nodes_[node].has_stalled_disk) stalled_.push_back(links_.ids[node]);
     }
+    health_.counting = counting_.size();
   }
 
-  /// Finds the voter that cannot lead and keeps the others from an election, if all voters have
-  /// reported.
-  void find_blocking_voter() {
-    struct voter {
-      std::uint64_t last_epoch = 0, last_index = 0;
-      bool may_lead = true;
-      std::size_t node = 0;
-      auto operator<=>(const voter&) const = default;
-    };
-    std::optional<voter> best;
-    for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      if (!is_voter_[i]) continue;
-      if (!reports_[i] || reports_[i]->getRole() == message::Role::UNKNOWN) return;
-      voter next{reports_[i]->getLastEpoch(), reports_[i]->getLastIndex(), true, i};
-      for (const auto member : reports_[i]->getMembers())
-        if (member.getName() == nodes_[i].name)
-          next.may_lead = member.getKind() != "witness" && !reports_[i]->getIncomplete();
-      best = std::max(best, std::optional{next});
-    }
-    if (best && !best->may_lead) health_.blocking_voter = best->node;
+  // -- 3. The quorum
+
+  /// The levels of a service change only at a restart, so the replicas know them best.
+  std::size_t count_needed() const {
+    std::size_t least = SIZE_MAX;
+    for (const auto& each : health_.replicas)
+      if (each.condition.write_quorum > 0)
+        least = std::min(least, std::max(each.condition.read_quorum, each.condition.write_quorum));
+    return least == SIZE_MAX ? service_.quorum_of(health_.voters) : least;
   }
 
-  bool is_serving(std::size_t node) const {
-    const auto& replica = health_.replicas[node];
-    return is_voter_[node] && is_reachable(node) && !replica.is_recovering &&
-           (is_working_role(replica.role) || replica.is_moving ||
-            replica.role == message::Role::UNKNOWN);
-  }
-
-  /// Counts the draining nodes if no active node serves, because the routers then use them.
-  void add_last_resort() {
+  bool is_available() const {
+    // Without a quorum, a holder still serves until its lease expires.
+    if (service_.has_holder()) return health_.leader.has_value();
     for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (is_serving(i)) return;
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (!is_voter_[i] && is_working_role(health_.replicas[i].role)) {
-        is_voter_[i] = health_.replicas[i].is_member = true;
-        ++health_.voters;
-      }
+      if (const auto at = executor_of(i); at && (!is_raft() || at == health_.leader) &&
+                                          condition(*at).service != service_state::REFUSES &&
+                                          has_quorum(*at, condition(i)))
+        return true;
+    return false;
   }
 
-  void count_replicas() {
+  bool has_quorum(std::size_t executor, replica_condition needs) const {
+    if (service_.type == layout_kind::stateless) return true;
+    if (needs.write_quorum == 0) needs.read_quorum = needs.write_quorum = health_.needed;
+    if (links_.are_intact())
+      return counting_.size() >= std::max(needs.read_quorum, needs.write_quorum + stalled_.size());
+    return is_linked_to_quorum(
+        links_.ids[executor], needs, counting_, std::bind_front(&node_links::hears, &links_),
+        [this](node_id each) { return std::ranges::count(stalled_, each) == 0; });
+  }
+
+  /// Returns the first member whose condition has the cause `wanted`.
+  std::optional<std::size_t> find_cause(condition_cause wanted) const {
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+      if (health_.replicas[i].is_member && condition(i).cause == wanted) return i;
+    return std::nullopt;
+  }
+
+  /// A Raft follower may lag behind the end of a freeze or a restore, so its leader's word counts.
+  std::optional<partition_outage> find_marker() const {
+    for (const auto& [cause, code] : {std::pair{condition_cause::FROZEN, finding_code::frozen},
+                                      {condition_cause::RESTORING, finding_code::restoring}})
+      if (health_.leader && reports_[*health_.leader] ? condition(*health_.leader).cause == cause
+                                                      : find_cause(cause).has_value())
+        return partition_outage{code};
+    return std::nullopt;
+  }
+
+  /// Returns the first case that applies. Those that need an operator come first.
+  partition_outage explain_outage() const {
+    std::vector<std::string> missing, lost;
+    std::string detail;
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
-      auto& replica = health_.replicas[i];
-      const bool works = is_working_role(replica.role);
-      const bool lacks_grant = service_.has_holder() && !replica.is_moving && reports_[i] &&
-                               reports_[i]->getIncomplete();
-      const bool has_lost_data = lacks_grant || replica.role == message::Role::RECOVERING ||
-                                 replica.role == message::Role::BOOTSTRAP;
-      replica.is_recovering =
-          is_voter_[i] && is_reachable(i) && (replica.is_recovering || has_lost_data);
-      replica.is_behind =
-          replica.is_recovering || (replica.is_member && !replica.is_moving && nodes_[i].status &&
-                                    (replica.is_behind || !works));
-      if (is_serving(i)) ++health_.serving;
-      if (replica.is_member && (replica.is_behind || !is_reachable(i)))
-        health_.level = health_level::degraded;
+      if (!health_.replicas[i].is_voter) continue;
+      if (!is_reachable(i))
+        missing.push_back(nodes_[i].name);
+      else if (condition(i).vote == vote_state::LOST)
+        lost.push_back(nodes_[i].name);
+      // The findings about nodes and links explain NO_QUORUM. A holder's reason is about its role.
+      if (reports_[i] && !service_.has_holder() && (detail.empty() || health_.leader == i) &&
+          !(is_raft() && condition(i).cause == condition_cause::NO_QUORUM))
+        detail = reports_[i]->getReason();
     }
-  }
-
-  /// Returns false if the node at `listener` reports that it does not hear the node at `speaker`.
-  bool hears(std::size_t listener, std::size_t speaker) const {
-    if (!nodes_[listener].status) return true;
-    for (const auto other : nodes_[listener].status->getNodes())
-      if (other.getName() == nodes_[speaker].name) return other.getState() == "alive";
-    return true;
-  }
-
-  /// Returns true if some voter has the links that requests need. Unlike a Raft leader, a replica
-  /// with several writers keeps its role without them.
-  bool has_linked_quorum() const {
-    std::vector<node_id> voters;
-    std::map<node_id, std::size_t> positions;
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (is_voter_[i]) positions[voters.emplace_back(node_id_of(nodes_[i].name))] = i;
-    voters.resize(health_.voters);  // The departed voters have no position.
-    const auto serves = [&](node_id id) { return !id.is_none() && is_serving(positions[id]); };
-    return std::ranges::any_of(voters, [&](node_id executor) {
-      return serves(executor) &&
-             service_.is_linked_to_quorum(executor, voters, [&](node_id x, node_id y) {
-               return !x.is_none() && serves(y) && hears(positions[x], positions[y]);
-             });
-    });
-  }
-
-  /// Returns true if some reachable node executes the partition's requests. A node that forwards
-  /// its requests names an executor even if that executor rejects them.
-  bool has_executor() const {
-    if (service_.type == layout_kind::leader_follower || service_.has_holder())
-      return health_.leader.has_value();
-    return std::ranges::any_of(reports_, [this](const auto& report) {
-      if (!report) return false;
-      const auto executor = position_of(nodes_, report->getLeader());
-      return report->getRole() == message::Role::ACTIVE ||
-             (executor && is_reachable(*executor) &&
-              health_.replicas[*executor].role != message::Role::REJECTING);
-    });
-  }
-
-  /// Prefers the report of a lost quorum, and then the leader's explanation.
-  void find_reason() {
-    if (service_.has_holder()) return;  // These reasons explain the last change of a role.
-    int best_rank = 0;
-    for (std::size_t i = 0; i < reports_.size(); ++i) {
-      if (!reports_[i] || !health_.replicas[i].is_member || reports_[i]->getReason().size() == 0)
-        continue;
-      const int rank = reports_[i]->getQuorumLost() ? 3 : health_.leader == i ? 2 : 1;
-      if (rank > std::exchange(best_rank, std::max(rank, best_rank)))
-        health_.reason = reports_[i]->getReason();
-    }
-    health_.is_quorum_lost = best_rank == 3;
+    if (is_raft() && row_ &&
+        (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader)))
+      return {finding_code::recovery_unfinished};
+    if (find_cause(condition_cause::ONLY_COPY_LOST))
+      return {finding_code::only_copy_lost, lost, detail};
+    if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
+      return {finding_code::quorum_lost, lost};
+    if (!missing.empty() && health_.counting < health_.needed)
+      return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
+              missing, lost.empty() ? "" : detail, health_.needed - health_.counting};
+    if (service_.has_holder()) return {finding_code::no_holder};
+    if (detail.empty() && health_.counting >= health_.needed && (health_.leader || !is_raft()))
+      detail = stalled_.empty() ? "the replicas cannot reach each other"
+                                : "too few replicas can store writes";
+    if (is_raft())
+      return {health_.leader ? finding_code::cannot_commit : finding_code::no_leader, {}, detail};
+    return {health_.departed > 0 ? finding_code::awaits_rebuild : finding_code::too_few_replicas,
+            {},
+            detail};
   }
 
   const cluster_layout& layout_;
   const service_layout& service_;
   const std::vector<node_health>& nodes_;
+  const node_links& links_;
   const partition_reports& reports_;
-  std::vector<bool> is_voter_;
+  const assignment* row_ = nullptr;
+  std::vector<node_id> counting_;  ///< The voters on which a quorum can count.
+  std::vector<node_id> stalled_;   ///< Those of them whose disks store nothing.
   partition_health health_;
 };
 
-metadata_health assess_metadata(const cluster_layout& layout,
-                                const std::vector<node_health>& nodes) {
+metadata_health assess_metadata(const cluster_layout& layout, const std::vector<node_health>& nodes,
+                                const node_links& links) {
   metadata_health health;
   const auto* row = layout.view->find_assignment(metadata_group_name, 0);
   if (row == nullptr) return health;
@@ -457,7 +423,7 @@ metadata_health assess_metadata(const cluster_layout& layout,
                           ? std::optional{node.status->getMetadata()}
                           : std::nullopt);
   const service_layout group{std::string{metadata_group_name}};
-  health.group = partition_assessor{layout, group, nodes, reports}.assess(0);
+  health.group = partition_assessor{layout, group, nodes, links, reports}.assess(0);
   return health;
 }
 
@@ -469,6 +435,48 @@ void add_members_without_replicas(const cluster_layout& layout, std::vector<node
                       (row != nullptr && row->has_replica(node_id_of(node.name)));
 }
 
+/// Returns true if `recover` may be the next step for `partition`. A Raft group whose replicas
+/// still wait for an election, as at its first start, only looks as if it had lost its data.
+bool is_stuck(const partition_health& partition) {
+  if (!partition.outage) return partition.departed > 0;
+  return partition.outage->code != finding_code::no_leader ||
+         std::ranges::none_of(partition.replicas, [](const replica_health& each) {
+           return each.condition.service == service_state::WAITS;
+         });
+}
+
+/// Marks the partitions that `recover` would repair. The command loses data, so only its own
+/// planner may decide that it is the next step.
+void add_recovery(const cluster_view& view, cluster_health& health) {
+  std::map<std::pair<std::string_view, std::uint32_t>, partition_health*> stuck;
+  if (is_stuck(health.metadata.group)) stuck[{metadata_group_name, 0}] = &health.metadata.group;
+  for (auto& [service, partitions] : health.services)
+    for (std::uint32_t i = 0; i < partitions.size(); ++i)
+      if (is_stuck(partitions[i])) stuck[{service->name, i}] = &partitions[i];
+  if (stuck.empty()) return;
+  metadata::node_statuses statuses;
+  std::set<std::string> heard;
+  for (const auto& node : health.nodes) {
+    if (!node.status) continue;
+    statuses.emplace(node.name, *node.status);
+    for (const auto name : node.status->getRecentlyHeard()) heard.insert(name);
+  }
+  std::vector<std::string> lost;
+  for (const auto& node : health.nodes) {
+    if (node.presence != node_presence::unreachable) continue;
+    lost.push_back(node.name);
+    if (heard.contains(node.name)) health.recently_heard.push_back(node.name);
+  }
+  if (!health.recently_heard.empty()) return;
+  auto plan = metadata::plan_recovery(view, lost, statuses);
+  if (!plan || plan->order.groups.empty()) return;
+  health.recover_command =
+      fmt::format("the command recover{}{}", lost.empty() ? "" : " --lost ", fmt::join(lost, ","));
+  for (const auto& each : plan->order.groups)
+    if (const auto found = stuck.find({each.name, each.partition}); found != stuck.end())
+      found->second->needs_recovery = true;
+}
+
 }  // namespace
 
 std::size_t service_layout::quorum_of(std::size_t voters) const {
@@ -476,8 +484,10 @@ std::size_t service_layout::quorum_of(std::size_t voters) const {
   return size_of(is_elected ? quorum::majority : needs, voters);
 }
 
-bool service_layout::is_linked_to_quorum(node_id executor, const std::vector<node_id>& voters,
-                                         const std::function<bool(node_id, node_id)>& hears) const {
+bool is_linked_to_quorum(node_id executor, const replica_condition& needs,
+                         const std::vector<node_id>& voters,
+                         const std::function<bool(node_id, node_id)>& hears,
+                         const std::function<bool(node_id)>& can_store) {
   std::vector reached{executor};
   for (std::size_t i = 0; i < reached.size(); ++i)
     for (const auto each : voters)
@@ -488,9 +498,15 @@ bool service_layout::is_linked_to_quorum(node_id executor, const std::vector<nod
   for (const auto each : voters) {
     if (each != executor && !hears(executor, each)) continue;
     readers += each == executor || hears(each, executor);
-    writers += std::ranges::count(reached, each) > 0;
+    writers += std::ranges::count(reached, each) > 0 && can_store(each);
   }
-  return readers >= size_of(reads_need, voters.size()) && writers >= quorum_of(voters.size());
+  return readers >= needs.read_quorum && writers >= needs.write_quorum;
+}
+
+bool has_notice(message::NodeStatus::Reader status, finding_code code) {
+  for (const auto each : status.getNotices())
+    if (each.getCode() == name_of(code)) return true;
+  return false;
 }
 
 void cluster_layout::adopt(view_ptr next) {
@@ -531,11 +547,6 @@ cluster_layout layout_of(const cluster_config& config) {
                                  .type = layout_kind::address,
                                  .uses_lease = each.addresses->uses_lease});
   return layout;
-}
-
-const char* name_of(health_level level) {
-  constexpr const char* names[] = {"healthy", "degraded", "unavailable"};
-  return names[static_cast<std::size_t>(level)];
 }
 
 const char* name_of(node_presence presence) {
@@ -583,18 +594,20 @@ bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
 cluster_health assess_cluster(const cluster_layout& layout,
                               const std::vector<node_observation>& observations) {
   cluster_health health{assess_nodes(layout, observations)};
+  const node_links links{health.nodes};
   for (const auto& service : layout.services) {
     auto& partitions = health.services.emplace_back(service_health{&service}).partitions;
     const auto reports = reports_about(service, health.nodes);
-    const auto running = with_running_levels(service, health.nodes);
     for (std::uint32_t i = 0; i < service.partitions; ++i) {
-      partitions.push_back(partition_assessor{layout, running, health.nodes, reports[i]}.assess(i));
+      partitions.push_back(
+          partition_assessor{layout, service, health.nodes, links, reports[i]}.assess(i));
       for (std::size_t node = 0; node < health.nodes.size(); ++node)
         health.nodes[node].is_member |= partitions.back().replicas[node].is_member;
     }
   }
   add_members_without_replicas(layout, health.nodes);
-  health.metadata = assess_metadata(layout, health.nodes);
+  health.metadata = assess_metadata(layout, health.nodes, links);
+  add_recovery(*layout.view, health);
   health.moves = count_moves(*layout.view);
   auto storing = layout.view->nodes;
   std::erase_if(storing, [](const peer& each) {

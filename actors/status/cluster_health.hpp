@@ -2,12 +2,17 @@
 /// Derives the health of every partition from the status reports of the nodes. The dashboard and
 /// the `status` command share these rules. The module performs no I/O.
 ///
+/// A partition is available if some replica reports that it executes requests, and that replica is
+/// linked to a quorum of replicas that can store them. The rules read only the replicas' conditions
+/// (actors/replica/condition.hpp), and so are the same for every pattern.
+///
 /// Only current reports count. A role that an unreachable node once reported, or that another node
 /// still attributes to an unreachable node, is ignored. The reports may be inconsistent or hostile:
 /// unknown services and partitions are skipped, and the number of nodes is bounded.
 
 #include <understudy/config.hpp>
 
+#include "actors/replica/condition.hpp"
 #include "runtime/cluster/cluster_view.hpp"
 #include "runtime/node/finding.hpp"
 
@@ -34,8 +39,6 @@ struct service_layout {
   std::uint32_t partitions = 1;
   /// Leader-leader and leaderless: the replicas that a request with the default levels needs.
   quorum needs = quorum::one;
-  /// Leaderless: the part of `needs` that is the read quorum.
-  quorum reads_need = quorum::one;
   /// Singletons and virtual addresses: true if the holder needs a lease from a majority.
   bool uses_lease = true;
 
@@ -43,12 +46,16 @@ struct service_layout {
   bool has_holder() const { return type == kind::singleton || type == kind::address; }
   /// Returns the number of the `voters` of a partition that must work for lasting service.
   std::size_t quorum_of(std::size_t voters) const;
-  /// Leader-leader and leaderless: returns true if the links let `executor` serve requests with the
-  /// default levels. `hears(x, y)` says whether the frames of y arrive at x. A read quorum needs
-  /// direct links. Other replicas relay a write, so only its acknowledgement needs a direct link.
-  bool is_linked_to_quorum(node_id executor, const std::vector<node_id>& voters,
-                           const std::function<bool(node_id, node_id)>& hears) const;
 };
+
+/// Returns true if the links let `executor` collect a read quorum of `needs` from the `voters`, and
+/// a write quorum from those that `can_store`. `hears(x, y)` says whether the frames of y arrive at
+/// x. A read quorum needs direct links. Other replicas relay a write, so only its acknowledgement
+/// needs a direct link.
+bool is_linked_to_quorum(node_id executor, const replica_condition& needs,
+                         const std::vector<node_id>& voters,
+                         const std::function<bool(node_id, node_id)>& hears,
+                         const std::function<bool(node_id)>& can_store);
 
 /// The nodes and services of a cluster.
 struct cluster_layout {
@@ -96,34 +103,43 @@ struct node_health {
   node_presence presence = node_presence::unreachable;
   std::optional<message::NodeStatus::Reader> status = {};
   bool is_member = false;  ///< False if no service uses the node, for example after a drain.
+  bool has_stalled_disk = false;
 };
 
+/// Returns true if the node of `status` has a notice with `code`.
+bool has_notice(message::NodeStatus::Reader status, finding_code code);
+
 struct replica_health {
-  bool is_member = false;
-  message::Role role = message::Role::UNKNOWN;  ///< `UNKNOWN` without a current report.
+  message::Role role = message::Role::UNKNOWN;  ///< Only for display.
+  replica_condition condition = {};             ///< Unknown without a current report.
   std::uint64_t lag_entries = 0;
+  bool is_member = false;
+  bool is_voter = false;
+  bool is_moving = false;  ///< True if a move adds or removes the replica.
   /// True if the replica's node has reported, and the replica is starting, recovering or lagging.
+  /// A moving replica is behind only if it has lost data.
   bool is_behind = false;
-  /// True if a move adds or removes the replica. Such a replica is behind only if it is recovering.
-  bool is_moving = false;
-  bool is_recovering = false;  ///< True for a voter that has lost data, and does not count.
+};
+
+/// Why a partition does not serve.
+struct partition_outage {
+  finding_code code;
+  std::vector<std::string> nodes = {};  ///< The nodes that the finding names.
+  std::string detail = {};              ///< A replica's own explanation, or empty.
+  /// For a quorum that lacks unreachable nodes: how many of them must return.
+  std::size_t lacking = 0;
 };
 
 struct partition_health {
   health_level level = health_level::healthy;
   /// The position in cluster_health::nodes of the Raft leader or of the holder, if there is one.
   std::optional<std::size_t> leader = {};
-  std::size_t voters = 0;      ///< The replicas that count toward a quorum.
-  std::size_t departed = 0;    ///< Without Raft, the voters whose nodes have left the cluster.
-  std::size_t serving = 0;     ///< The voters that are presumed to work.
-  std::size_t needed = 1;      ///< The voters that a request needs.
-  std::string reason = {};     ///< A replica's own explanation of why the partition is unavailable.
-  bool cannot_commit = false;  ///< True if the Raft leader reports that.
-  bool is_quorum_lost = false;        ///< True if only a forced recovery helps.
-  bool is_frozen = false;             ///< True during a forced recovery.
-  bool has_departed_replica = false;  ///< True if the assignment lists a node that has left.
-  /// A witness or a replica with lost data whose log is the most up to date.
-  std::optional<std::size_t> blocking_voter = {};
+  std::size_t voters = 0;    ///< The replicas from which the size of a quorum follows.
+  std::size_t departed = 0;  ///< The voters whose nodes have left the cluster.
+  std::size_t counting = 0;  ///< The voters on which a quorum can count now.
+  std::size_t needed = 1;    ///< The voters that a request needs.
+  std::optional<partition_outage> outage = {};
+  bool needs_recovery = false;  ///< True if cluster_health::recover_command would repair it.
   std::vector<replica_health> replicas = {};  ///< In the order of cluster_health::nodes.
 };
 
@@ -148,6 +164,12 @@ struct cluster_health {
   std::size_t moves = 0;  ///< The number of moves in progress.
   /// The number of active nodes that may store records, if some of them share a host. Otherwise 0.
   std::size_t processes = 0;
+  /// The command that continues without the unreachable nodes, as in "the command recover --lost
+  /// b,c". Empty unless it would be accepted, and would repair some group.
+  std::string recover_command = {};
+  /// The unreachable nodes that were heard moments ago. A recovery would discard the writes that
+  /// only such a node has, so `recover_command` is empty then.
+  std::vector<std::string> recently_heard = {};
 };
 
 /// Adds up the background work of `service` in `out`, with each partition counted once. Returns

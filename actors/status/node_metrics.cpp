@@ -169,9 +169,7 @@ http_response metrics_response(std::string text, const std::string& local_node,
     registry
         .make_gauge("understudy_service_ready", "1 while this node can serve the service",
                     {{"service", each.name}})
-        .set(node_unready_reason(view, {each}).empty() && unserved_reason(view, {each}).empty()
-                 ? 1
-                 : 0);
+        .set(find_unready_partition(view, {each}) ? 0 : 1);
   for (const auto& [name, replicas] : view.services) {
     add_replication_lag(registry, local_node, name, replicas);
     if (name != metadata_group_name) add_key_metrics(registry, name, replicas);

@@ -1,8 +1,5 @@
 #include "actors/status/partition_status.hpp"
 
-#include "actors/replica/reporting.hpp"
-#include "runtime/service/import_records.hpp"
-
 #include <algorithm>
 #include <map>
 
@@ -138,31 +135,6 @@ void fill_defaults(service_status::Builder out) {
   if (!out.hasLeader()) out.setLeader("");
   if (!out.hasReplicas()) out.initReplicas(0);
   if (!out.hasMembers()) out.initMembers(0);
-}
-
-std::string replica_unready_reason(const std::string& name, service_status::Reader status) {
-  const std::string reason = status.getReason();
-  if (is_marker_reason(reason) || status.getCannotCommit()) return name + ": " + reason;
-  const bool has_leader = status.getLeader().size() > 0;
-  switch (status.getRole()) {
-    case message::Role::ACTIVE:
-    case message::Role::PASSIVE:  // These roles need no leader.
-      return status.hasObstacle() ? name + ": " + status.getObstacle().cStr() : "";
-    case message::Role::REJECTING: return name + ": " + reason;
-    case message::Role::CANDIDATE:  // A candidate is not ready even if a leader is known.
-      if (has_leader) break;
-      [[fallthrough]];
-    case message::Role::LEADER:
-    case message::Role::FOLLOWER:
-    case message::Role::WITNESS:
-    case message::Role::REPLICA:
-    case message::Role::PROXY:
-      if (has_leader && status.getCaughtUp()) return {};
-      return name + ": " + (reason.empty() ? "no leader is known" : reason);
-    default: break;
-  }
-  if (!reason.empty() && (!has_leader || !status.getCaughtUp())) return name + ": " + reason;
-  return name + ": this replica is " + std::string{role_name(status.getRole())};
 }
 
 }  // namespace understudy

@@ -27,8 +27,4 @@ void fill_partitioned(message::ServiceStatus::Builder out, const reported_servic
 /// encoder omits unset fields, and scripts rely on these three keys.
 void fill_defaults(message::ServiceStatus::Builder out);
 
-/// Returns the reason why a replica cannot serve requests or has not caught up yet, or an empty
-/// string if the replica is ready. `name` is the name of the replica's group.
-std::string replica_unready_reason(const std::string& name, message::ServiceStatus::Reader status);
-
 }  // namespace understudy

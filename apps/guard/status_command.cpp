@@ -134,7 +134,9 @@ std::string verdict_lines(const config& settings, const std::vector<node_report>
       observations.push_back(std::move(seen));
   const auto layout = layout_of(settings);
   std::string text;
-  for (const auto& each : findings_of(understudy::assess_cluster(layout, observations))) {
+  auto found = findings_of(understudy::assess_cluster(layout, observations));
+  found.front() = verdict_of(found);
+  for (const auto& each : found) {
     const bool is_warning = !text.empty() && each.level == understudy::health_level::healthy;
     text += fmt::format("{}: {}\n", is_warning ? "warning" : name_of(each.level),
                         understudy::printable(each.reason));

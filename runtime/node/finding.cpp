@@ -1,7 +1,7 @@
 #include "runtime/node/finding_code.hpp"
 
 #include <algorithm>
-#include <tuple>
+#include <map>
 
 namespace understudy {
 
@@ -13,7 +13,8 @@ constexpr auto unavailable = health_level::unavailable;
 
 #define ROW(name) finding_code::name, #name
 constexpr finding_kind finding_table[] = {
-    // Outages whose cause the sentence names.
+    // Outages whose cause the sentence names. outage_finding() in verdict.cpp lists the values of
+    // all rows about partitions.
     {ROW(no_response), unavailable, "no node responds",
      "start the nodes, or check their admin addresses and the network"},
     {ROW(not_initialized), unavailable,
@@ -26,18 +27,22 @@ constexpr finding_kind finding_table[] = {
      "cluster and run the command backup --unfreeze"},
     {ROW(restoring), unavailable, "{0} rejects all requests, because a restore has not finished",
      "wait for the command restore, or run it again if it was interrupted"},
-    {ROW(recovery_unfinished), unavailable, "{0} no leader, because a recovery has not finished",
-     "start any stopped survivor, and wait a few seconds<; if nothing changes, repeat {1}>"},
+    {ROW(recovery_unfinished), unavailable,
+     "{0} {1} no leader, because a recovery has not finished",
+     "start any stopped survivor, and wait a few seconds<; if nothing changes, repeat {3}>"},
+    {ROW(only_copy_lost), unavailable, "{0} {1} no working replica: {2}",
+     "restore the data directory of {nodes} or a backup<, or see what {3} would keep>"},
     {ROW(quorum_lost), unavailable,
-     "{0} lost {1} quorum, because {nodes} lost {its disk|their disks}",
-     "restore these disks<, or run {2}>"},
+     "{0} {1} lost {7} quorum, because {nodes} lost {its disk|their disks}",
+     "restore these disks<, or run {3}>"},
     {ROW(no_quorum), unavailable,
-     "{0} no quorum, because {node|nodes} {nodes} {is|are} unreachable ({1} are needed)",
-     "start {2}, or repair the network<; if a majority is lost for good, use {3}><; heartbeats of "
-     "{4} arrived moments ago, so check for packet loss and a wrong MTU>"},
+     "{0} {1} no quorum, because {node|nodes} {nodes} {is|are} unreachable ({5} are needed)<; {2}>",
+     "start {4}, or repair the network<; if a majority is lost for good, use {3}><; heartbeats of "
+     "{6} arrived moments ago, so check for packet loss and a wrong MTU>"},
     {ROW(no_lease_quorum), unavailable,
      "no node {0}, because {node|nodes} {nodes} {is|are} unreachable",
-     "start {1}, or repair the network<; if a majority is lost for good, use {2}>"},
+     "start {4}, or repair the network<; if a majority is lost for good, use {3}>"},
+    {ROW(no_eligible_holder), unavailable, "no node {0}: {1}", "{2}"},
     {ROW(name_down), unavailable, "queries for {0} get {1}, because {2}",
      "start or repair {3}, or correct the check"},
 
@@ -63,7 +68,8 @@ constexpr finding_kind finding_table[] = {
     {ROW(metadata_no_quorum), degraded,
      "{node|nodes} {nodes} {is|are} unreachable, so the metadata group has no majority; joins and "
      "moves wait",
-     "start {0}, or repair the network<; if the majority is lost for good, use {1}>"},
+     "start {4}, or repair the network<; if the majority is lost for good, use {3}><; heartbeats "
+     "of {6} arrived moments ago, so check for packet loss and a wrong MTU>"},
     {ROW(node_unreachable), degraded,
      "{node|nodes} {nodes} {is|are} unreachable<; one more failure can stop {0}><; the other nodes "
      "serve {1}>",
@@ -71,6 +77,10 @@ constexpr finding_kind finding_table[] = {
      "and run nodes remove {3}>"},
     {ROW(foreign_node), degraded, "{nodes} {rejects|reject} a foreign node named {0}: {1}",
      "correct the address of {0}, or the data directory of {0} or of {nodes}"},
+    {ROW(awaits_cluster), degraded,
+     "{nodes} {has|have} no data, and {has|have} not reached the cluster yet",
+     "check the network between {nodes} and the other nodes, restore the data directory, or add a "
+     "new node with run --join"},
     {ROW(memory_full), degraded,
      "{nodes} {has|have} reached {its|their} memory limit, and {rejects|reject} writes that add "
      "data",
@@ -88,8 +98,9 @@ constexpr finding_kind finding_table[] = {
      "repair the hook; `guard handover` tries it again"},
 
     // Links.
-    {ROW(link_cut), degraded, "{nodes} {receives|receive} no heartbeats from {0}",
-     "check the network from {0} to {nodes}"},
+    {ROW(link_cut), degraded,
+     "{nodes} {receives|receive} no heartbeats from {0}<, and {1} none from {nodes}>",
+     "check the network between {nodes} and {0}"},
     {ROW(link_lossy), degraded,
      "the link from {nodes} to {0} loses or delays packets: many round trips take {1} ms instead "
      "of {2} ms",
@@ -106,17 +117,24 @@ constexpr finding_kind finding_table[] = {
      "check that {0} runs at this address"},
 
     // Outages that may follow from the findings above.
-    {ROW(cannot_commit), unavailable, "{0} no quorum: {1}",
-     "<start any stopped replica, and wait a few seconds; if nothing changes, run {2}; otherwise "
-     ">check the disks and the network, and free some space on a full disk"},
-    {ROW(no_leader), unavailable, "{0} no leader<: {1}>",
-     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {2} if the "
-     "other replicas are lost for good>"},
-    {ROW(too_few_replicas), unavailable, "{0} too few working replicas<: {1}>",
-     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {2} if the "
-     "other replicas are lost for good>"},
-    {ROW(no_holder), unavailable, "no node {0}<: {1}>", "{2}"},
-    {ROW(unserved), unavailable, "the writes to {0} get no response through any node",
+    {ROW(cannot_commit), unavailable, "{0} {1} no quorum<: {2}>",
+     "free some space on a full disk, and check the other disks and the network<; if nothing "
+     "changes, run {3}>"},
+    {ROW(no_leader), unavailable, "{0} {1} no leader<: {2}>",
+     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {3} if the "
+     "missing data is lost for good>"},
+    {ROW(too_few_replicas), unavailable, "{0} {1} too few working replicas<: {2}>",
+     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {3} if the "
+     "missing data is lost for good>"},
+    {ROW(awaits_rebuild), unavailable,
+     "{0} {1} too few working replicas, because nodes have left the cluster<: {2}>",
+     "wait for the rebuild; if too few nodes remain, add one with run --join<; if nothing changes, "
+     "run {3}>"},
+    {ROW(no_holder), unavailable, "no node {0}",
+     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {3} if the "
+     "missing data is lost for good>"},
+    {ROW(unserved), unavailable,
+     "the writes to {0}< and {1} more partitions> get no response through any node",
      "check the disks, the network and the load of the nodes"},
 
     // Other problems.
@@ -156,9 +174,7 @@ constexpr finding_kind finding_table[] = {
      "the work, and `pending retry` retries a failed effect now"},
     {ROW(task_parked), degraded, "{0} is parked on {nodes} after two crashes",
      "fix the task, then run dead-letters resume"},
-    {ROW(metadata_unavailable), degraded, "the metadata group {0}; joins and moves wait",
-     "wait a few seconds; if nothing changes, read the events of the nodes<, and run {1} if a "
-     "majority of the group has lost its disks>"},
+    {ROW(metadata_unavailable), degraded, "{0}; joins and moves wait", "{1}"},
     {ROW(services_not_added), degraded,
      "{nodes} cannot add {its|their} new services to the cluster: {0}",
      "the services then start by themselves"},
@@ -168,9 +184,9 @@ constexpr finding_kind finding_table[] = {
      "if too few nodes remain, add one with run --join; otherwise wait for the rebuild"},
     {ROW(departure_blocked), degraded, "{nodes} cannot leave: {0}",
      "{1}, or run nodes undrain {nodes}"},
-    {ROW(replica_behind), degraded, "{0} not up to date on {nodes}",
+    {ROW(replica_behind), degraded, "{0} {1} not up to date on {nodes}",
      "wait for the replicas to catch up before you stop another node<; if they wait for a node "
-     "that has left the cluster, run {1}>"},
+     "that has left the cluster, run {2}>"},
     {ROW(requests_refused), degraded, "a request to {0} through {nodes} has just been refused: {1}",
      "reduce the load; `pending list` shows whether messages or effects queue up, and for which "
      "receiver"},
@@ -225,7 +241,7 @@ constexpr finding_kind finding_table[] = {
      "{0} stores entities of the type {1}, which no running node knows",
      "to use or erase them, register the type again"},
     {ROW(work_parked), healthy, "the work for {0} is parked",
-     "run `pending unpark {0}` once the cause is fixed"},
+     "<`pending list` shows {2}; >run `pending unpark< {1}>` once the cause is fixed"},
     {ROW(keys_evicted), healthy,
      "{nodes} {evicts|evict} idempotency keys of {0} within {1} s, so a retry may run twice",
      "raise idempotency_memory, which the partitions of {0} share equally"},
@@ -233,6 +249,7 @@ constexpr finding_kind finding_table[] = {
      "the cluster has {0} processes but {1}, so at most {2} of them can run handlers",
      "restore a backup into a cluster with more partitions, or remove processes with `nodes "
      "remove` and lower --processes; http_threads uses more cores without more processes"},
+    {ROW(unknown_warning), healthy, "{0}", "{1}"},
 };
 #undef ROW
 
@@ -308,19 +325,20 @@ finding::finding(finding_code kind, std::vector<std::string> names, std::vector<
       next_step(fill_in(kind_of(kind).advice, *this)) {}
 
 std::vector<finding> rank_and_merge(std::vector<finding> found) {
-  std::ranges::stable_sort(found, {},
-                           [](const auto& each) { return std::tie(each.code, each.values); });
+  std::ranges::stable_sort(found, {}, &finding::code);
   std::vector<finding> merged;
-  for (auto first = found.begin(); first != found.end();) {
-    auto nodes = first->nodes;
-    auto next = first + 1;
-    for (; next != found.end() && next->code == first->code && next->values == first->values;
-         ++next)
-      for (const auto& name : next->nodes)
-        if (std::ranges::count(nodes, name) == 0) nodes.push_back(name);
-    merged.emplace_back(first->code, std::move(nodes), std::move(first->values)).level =
-        first->level;
-    first = next;
+  std::map<std::pair<finding_code, std::vector<std::string>>, std::size_t> positions;
+  for (auto& each : found) {
+    const auto [at, is_new] = positions.try_emplace({each.code, each.values}, merged.size());
+    if (is_new) {
+      merged.push_back(std::move(each));
+      continue;
+    }
+    auto& first = merged[at->second];
+    for (auto& name : each.nodes)
+      if (std::ranges::count(first.nodes, name) == 0) first.nodes.push_back(std::move(name));
+    first.reason = fill_in(kind_of(first.code).sentence, first);
+    first.next_step = fill_in(kind_of(first.code).advice, first);
   }
   return merged;
 }

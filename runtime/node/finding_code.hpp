@@ -12,9 +12,11 @@ enum class finding_code : unsigned char {
   frozen,
   restoring,
   recovery_unfinished,
+  only_copy_lost,
   quorum_lost,
   no_quorum,
   no_lease_quorum,
+  no_eligible_holder,
   name_down,
 
   // Disks.
@@ -29,6 +31,7 @@ enum class finding_code : unsigned char {
   metadata_no_quorum,
   node_unreachable,
   foreign_node,
+  awaits_cluster,
   memory_full,
   too_many_files,
   actor_failing,
@@ -46,6 +49,7 @@ enum class finding_code : unsigned char {
   cannot_commit,
   no_leader,
   too_few_replicas,
+  awaits_rebuild,
   no_holder,
   unserved,
 
@@ -97,6 +101,7 @@ enum class finding_code : unsigned char {
   work_parked,
   keys_evicted,
   idle_processes,
+  unknown_warning,
 };
 
 }  // namespace understudy

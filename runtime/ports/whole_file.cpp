@@ -43,7 +43,7 @@ failure newer_format_error(const std::string& path, std::string_view description
                            std::uint64_t version, std::uint64_t version_max) {
   return {errc::newer_format, path + ": " + std::string{description} + " " +
                                   std::to_string(version) + ", this program knows up to " +
-                                  std::to_string(version_max) + "; run the newer program"};
+                                  std::to_string(version_max) + newer_format_advice};
 }
 
 }  // namespace understudy

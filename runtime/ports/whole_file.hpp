@@ -12,6 +12,9 @@
 
 namespace understudy {
 
+/// Ends the error about a file that a later release has written.
+inline constexpr const char* newer_format_advice = "; run the newer program";
+
 /// Atomically replaces the file at `path` with `content`, by writing and renaming a temporary file.
 /// The new content is durable when the function succeeds. After a crash, the file has either the
 /// old or the new content.

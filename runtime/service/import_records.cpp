@@ -119,10 +119,6 @@ bool is_freeze_marker(const record_bytes& value) {
   return marker && marker->is_frozen();
 }
 
-bool is_marker_reason(std::string_view text) {
-  return text == unfinished_restore_reason || text == frozen_cluster_reason;
-}
-
 std::optional<rejection> reject_for_marker(const char* reason, message::Request::Reader request) {
   if (reason == nullptr || request.getType() == capnp::typeId<ImportRecords>()) return std::nullopt;
   return rejection{

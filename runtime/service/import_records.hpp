@@ -39,9 +39,6 @@ const char* marker_reason(const record_bytes& value);
 /// Returns true if `value`, the record at restore_marker_key, is the marker of a frozen partition.
 bool is_freeze_marker(const record_bytes& value);
 
-/// Returns true if `text` is a result of marker_reason().
-bool is_marker_reason(std::string_view text);
-
 /// Returns the rejection of `request` by a partition whose marker_reason() is `reason`. Returns
 /// nullopt if `reason` is null, or if the request is an ImportRecords.
 std::optional<rejection> reject_for_marker(const char* reason, message::Request::Reader request);

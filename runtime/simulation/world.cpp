@@ -324,9 +324,12 @@ void world::log_event(std::string message, severity level) {
   timeline_.add({now_, {}, level, std::move(message)});
 }
 
-void world::log(const incarnation& process, severity level, std::string message, bool is_call) {
+void world::log(const incarnation& process, severity level, std::string message, bool is_call,
+                std::string_view name, std::initializer_list<log_field> fields) {
   hash_.add(message);
   timeline_entry entry{now_, process.name, level, std::move(message)};
+  for (const auto& each : fields) entry.fields.emplace(each.name, each.value);
+  entry.name = level == severity::event ? entry.field("event") : name;
   is_call ? timeline_.add_call(std::move(entry)) : timeline_.add(std::move(entry));
 }
 

@@ -102,7 +102,8 @@ class world {
 
   // -- logging and checks
   void log_event(std::string message, severity level = severity::info);
-  void log(const incarnation& process, severity level, std::string message, bool is_call = false);
+  void log(const incarnation& process, severity level, std::string message, bool is_call = false,
+           std::string_view name = {}, std::initializer_list<log_field> fields = {});
   /// Records an invariant violation. The run fails after the current event. Only the first
   /// violation is kept.
   void report_violation(std::string message);

@@ -8,7 +8,6 @@
 #include "actors/status/verdict.hpp"
 #include "messages/text.hpp"
 #include "runtime/cluster/view_codec.hpp"
-#include "runtime/config/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/simulation/simulation.hpp"
 
@@ -42,7 +41,6 @@ class simulated_console {
   /// Switches to the version of the program that has the services of `config`.
   void use_services_of(const cluster_config& config) {
     layout_.services = layout_of(config).services;
-    adopt_levels(layout_.view->settings.text);
     services_.clear();
     for (const auto& each : layout_.services) services_.push_back({each.name, each.partitions});
   }
@@ -57,6 +55,14 @@ class simulated_console {
     return understudy::unready_reason(node, snapshot, services_in(node, snapshot));
   }
 
+  /// Returns the rule of /readyz that the running `node` breaks, if any.
+  std::optional<unreadiness> find_unreadiness(const std::string& node) {
+    const auto snapshot = snapshot_of(world_.node(node));
+    if (!snapshot) return unreadiness{readiness_rule::node_works, "the node does not respond"};
+    const auto& context = *world_.node(node).context();
+    return understudy::find_unreadiness(context, *snapshot, services_in(context, *snapshot));
+  }
+
   /// Returns the newest view of the nodes that respond.
   view_ptr view() {
     survey();
@@ -65,20 +71,26 @@ class simulated_console {
   /// Returns the view in the last reply to a command() that had one.
   view_ptr replied_view() const { return *replied_view_; }
 
-  std::vector<finding> findings() {
+  /// The result is valid until the next call of any function.
+  cluster_health health() {
     survey();
     std::vector<node_observation> observations;
     for (const auto& name : layout_.nodes) {
       observations.push_back({name});
       if (statuses_.contains(name)) observations.back().status = statuses_.at(name);
     }
-    return findings_of(assess_cluster(layout_, observations));
+    return assess_cluster(layout_, observations);
   }
+  std::vector<finding> findings() { return findings_of(health()); }
+  finding verdict() { return verdict_of(findings()); }
+  bool finds(finding_code code) { return std::ranges::count(findings(), code, &finding::code) > 0; }
 
-  /// Returns one line "LEVEL: REASON; NEXT STEP" for each finding. The first line is the verdict.
+  /// Returns one line "LEVEL: REASON; NEXT STEP" for the verdict, and for each further finding.
   std::string status() {
+    auto found = findings();
+    found.front() = verdict_of(found);
     std::string text;
-    for (const auto& each : findings())
+    for (const auto& each : found)
       text += fmt::format("{}: {}; {}\n", name_of(each.level), each.reason, each.next_step);
     return text;
   }
@@ -151,7 +163,6 @@ class simulated_console {
       statuses_[name] = out;
       if (!newest || snapshot->cluster->version > newest->version) newest = snapshot->cluster;
     }
-    if (newest && newest->settings != layout_.view->settings) adopt_levels(newest->settings.text);
     if (newest) layout_.adopt(newest);
     std::erase_if(statuses_,
                   [this](const auto& each) { return !layout_.view->find(node_id_of(each.first)); });
@@ -169,16 +180,6 @@ class simulated_console {
       if (std::ranges::count(all, name, &reported_service::name) == 0)
         all.push_back({name, static_cast<std::uint32_t>(replicas.size())});
     return all;
-  }
-
-  /// Follows `settings apply`, as `status` does.
-  void adopt_levels(const std::string& settings) {
-    if (settings.empty()) return;
-    if (auto parsed = parse_shared_settings(settings))
-      for (const auto& changed : layout_of(*parsed).services)
-        for (auto& each : layout_.services)
-          if (each.name == changed.name)
-            std::tie(each.needs, each.reads_need) = std::tie(changed.needs, changed.reads_need);
   }
 
   simulation& world_;

@@ -341,9 +341,9 @@ std::string actor_trial::find_unsettled_actor() {
     if (each.ended_at && !each.is_stopped && !each.has_outside_cause &&
         world().now() - *each.ended_at < actor_restarts.backoff_max + actor_restarts.window)
       return "an actor keeps failing without a cause\n  " + describe_life(each);
-  return cluster_.console().status().find(" keeps failing: ") == std::string::npos
-             ? ""
-             : "the status names an actor that has recovered";
+  return cluster_.console().finds(finding_code::actor_failing)
+             ? "the status names an actor that has recovered"
+             : "";
 }
 
 std::string actor_trial::find_misplaced_chief() {
@@ -371,11 +371,13 @@ void actor_trial::drill_crash_loop(const std::string& actor, bool is_everywhere)
   // A singleton that runs on another node no longer fails.
   for (const auto end = is_everywhere || actor != "chief" ? cured_at : world().now() + 1s;
        world().now() < end; world().run_for(std::min<duration>(1s, end - world().now()))) {
-    const auto status = cluster_.console().status();
-    const auto named = status.find("degraded: " + actor + " on ");
-    if (named == status.npos ||
-        status.find(std::string{" keeps failing: "} + planned_exception, named) == status.npos)
-      require_of_actors("the status does not name an actor that keeps failing\n" + status);
+    const auto names_actor = [&](const finding& each) {
+      return each.code == finding_code::actor_failing && each.values.at(0) == actor &&
+             each.values.at(1).starts_with(planned_exception);
+    };
+    if (std::ranges::none_of(cluster_.console().findings(), names_actor))
+      require_of_actors("the status does not name an actor that keeps failing\n" +
+                        cluster_.console().status());
   }
   world().run_for(std::max(cured_at - world().now(), duration{}));
   const auto is_back = [&] { return running(actor, actor == "chief" ? "" : host) != nullptr; };

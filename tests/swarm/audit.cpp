@@ -64,8 +64,7 @@ class inbox_reader {
  public:
   explicit inbox_reader(deployment& cluster) : cluster_(cluster) {
     for (const auto& entry : cluster.world().timeline().entries())
-      if (entry.message.starts_with("entity_log") &&
-          entry.message.find("job ") != std::string::npos)
+      if (entry.name == "entity_log" && entry.message.find("job ") != std::string::npos)
         logged.insert(std::stoull(entry.message.substr(entry.message.find("job ") + 4)));
   }
 

@@ -3,11 +3,13 @@
 #include "actors/backup/backup_agent.hpp"
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
+#include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/ports/whole_file.hpp"
 
 #include <fmt/ranges.h>
 
@@ -40,15 +42,14 @@ void accept_rollbacks_of_empty_nodes(deployment& cluster) {
 /// Returns true if the node `name`, or a part of it, does not start, and blames the file `path`.
 bool refuses_file(deployment& cluster, const std::string& name, const std::string& path) {
   const auto blames = [&](const std::string& text) {
-    return text.find(path) != text.npos && text.find("newer program") == text.npos;
+    return text.find(path) != text.npos && text.find(newer_format_advice) == text.npos;
   };
   if (const auto& node = cluster.world().node(name); !node.running())
     return blames(node.exit_message());
   int restarts = 0;
   for (const auto& each : cluster.world().timeline().entries() | std::views::reverse) {
     if (each.message == "start " + name) break;
-    restarts +=
-        each.node == name && each.message.starts_with("child_restarts") && blames(each.message);
+    restarts += each.node == name && each.name == "child_restarts" && blames(each.message);
   }
   return restarts > 3;
 }
@@ -234,8 +235,8 @@ std::string cluster_operator::continue_recovery() {
   cluster_.note("operator: recover: " + output);
   // The survivors may have missed the removal of a node. The command then asks for that node.
   for (const auto& each : view->nodes)
-    if (output.find("no status from " + each.name) != output.npos &&
-        !cluster_.view()->find(each.id) && std::ranges::count(lost_, each.name) == 0) {
+    if (!cluster_.world().node(each.name).running() && !cluster_.view()->find(each.id) &&
+        std::ranges::count(lost_, each.name) == 0) {
       lost_.push_back(each.name);
       destroy(each.name);
     }
@@ -426,12 +427,15 @@ void cluster_operator::remove_misconfigured_nodes() {
 /// Takes the verdict's next step, but only where the docs say that the cluster needs an operator.
 void cluster_operator::follow_advice() {
   // A fault has put the disk of a replaced or removed machine into a member.
-  for (const auto& name : cluster_.damage.has_lost_disk ? cluster_.members() : names{})
-    if (auto& node = cluster_.world().node(name);
-        (cluster_.machines.at(name).joined ||
-         node.exit_message().find(name + " was removed") == std::string::npos) &&
-        node.exit_message().find("empty its data directory") != std::string::npos)
+  for (const auto& name : cluster_.damage.has_lost_disk ? cluster_.members() : names{}) {
+    const auto is_excluded = [&](exclusion what) {
+      return cluster_.world().node(name).exit_message().find(former_member_text(name, what)) !=
+             std::string::npos;
+    };
+    if (is_excluded(exclusion::directory) ||
+        (cluster_.machines.at(name).joined && is_excluded(exclusion::node)))
       cluster_.reset(name);
+  }
   for (const auto& [name, files] : cluster_.damage.files)
     if (std::ranges::any_of(
             files, [&](const auto& each) { return refuses_file(cluster_, name, each.path); }))
@@ -439,17 +443,25 @@ void cluster_operator::follow_advice() {
   if (!cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();
   if (status != std::exchange(last_status_, status)) return;  // The advice is to wait first.
+  const auto health = cluster_.console().health();
+  const auto found = findings_of(health);
+  const auto has = [&](finding_code code) {
+    return std::ranges::count(found, code, &finding::code) > 0;
+  };
+  const bool advises_recovery =
+      !health.recover_command.empty() && std::ranges::any_of(found, [&](const finding& each) {
+        return std::ranges::count(each.values, health.recover_command) > 0;
+      });
   // The advice to add a node holds only "if too few nodes remain".
-  if (status.find("a recovery has not finished") == status.npos &&
-      cluster_.members().size() <= machines_max &&
-      (status.starts_with("unavailable") || lacks_successor(*cluster_.view())) &&
-      (status.find("add one with run --join") != status.npos ||
-       status.find("join another node first") != status.npos)) {
+  if (!has(finding_code::recovery_unfinished) && cluster_.members().size() <= machines_max &&
+      (verdict_of(found).level == health_level::unavailable || lacks_successor(*cluster_.view())) &&
+      ((has(finding_code::awaits_rebuild) && !advises_recovery) ||
+       has(finding_code::replicas_missing) || has(finding_code::departure_blocked))) {
     const auto before = cluster_.machines.size();
     add_node(false);
     if (cluster_.machines.size() > before) return;
   }
-  if (status.find("command recover") == status.npos) return;
+  if (!advises_recovery) return;
   cluster_.damage.has_lost_commits = true;
   auto lost = cluster_.members();
   std::erase_if(lost, [this](const auto& name) { return !cluster_.machines.at(name).is_lost; });
@@ -473,8 +485,7 @@ std::string cluster_operator::finish() {
   cluster_.console().use_services_of(*file.parse());
   auto remaining = continue_recovery();
   if (remaining.empty()) follow_advice();
-  if (has_frozen_ && cluster_.console().status().find("has frozen it") != std::string::npos)
-    remaining += unfreeze();
+  if (has_frozen_ && cluster_.console().finds(finding_code::frozen)) remaining += unfreeze();
   remaining += continue_joins() + fail_blocked_flows();
   const auto view = cluster_.view();
   if (view->are_moves_paused)

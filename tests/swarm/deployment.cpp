@@ -294,25 +294,21 @@ void deployment::record_reported_gaps() {
   const auto since = std::exchange(gaps_read_until_, world_.now());
   const auto& entries = world_.timeline().entries();
   for (auto each = entries.rbegin(); each != entries.rend() && each->time >= since; ++each) {
-    const auto& text = each->message;
-    const auto word_after = [&](std::string_view label) {
-      const auto start = text.find(label) + label.size();
-      return text.substr(start, text.find(' ', start) - start);
-    };
     // docs/operate/scaling.md: the cluster gives up the writes of a node that stays unreachable.
-    if (text.starts_with("hand_over_abandoned"))
-      excuses_.add(word_after("peer="), loss_cause::disk);
-    if (text.find("has lost its end") != text.npos || text.starts_with("data is damaged"))
+    if (each->name == "hand_over_abandoned")
+      excuses_.add(std::string{each->field("peer")}, loss_cause::disk);
+    if (each->name == "log_damaged")
       for (const auto& file : damage.files[each->node])
-        if (file.path.ends_with(".log") && text.find(parent_of(file.path)) != text.npos)
+        if (file.path.ends_with(".log") &&
+            each->message.find(parent_of(file.path)) != std::string::npos)
           excuses_.withdraw_unnoticed(each->node, file.path);
-    if (is_framework_restart(text) && each->time <= unreadable_until_[each->node])
+    if (is_framework_restart(*each) && each->time <= unreadable_until_[each->node])
       excuses_.add(each->node, loss_cause::disk);
-    if (is_framework_restart(text))
+    if (is_framework_restart(*each))
       for (const auto& file : damage.unread_files[each->node])
         excuses_.add(each->node, loss_cause::disk, duration{}, file.path);
-    if (text.find("the loss journal may omit lost writes") != text.npos)
-      excuses_.add_journal_gap(word_after("records of "));
+    if (each->name == "loss_journal_gap")
+      excuses_.add_journal_gap(std::string{each->field("service")});
   }
 }
 

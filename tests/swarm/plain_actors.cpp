@@ -137,9 +137,9 @@ void clerk::record_change(const std::string& name, node_change change) {
   own->restarts[name] += change == node_change::restarted;
 }
 
-bool is_framework_restart(std::string_view message) {
-  return message.starts_with("child_restarts") && message.find(" child=worker ") == message.npos &&
-         message.find(" child=chief ") == message.npos;
+bool is_framework_restart(const sim::timeline_entry& entry) {
+  return entry.name == "child_restarts" && entry.field("child") != "worker" &&
+         entry.field("child") != "chief";
 }
 
 void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger) {

@@ -7,6 +7,7 @@
 
 #include <understudy/app.hpp>
 
+#include "runtime/simulation/faults/timeline.hpp"
 #include "runtime/simulation/simulation.hpp"
 
 #include <deque>
@@ -114,7 +115,7 @@ class clerk : public recorded_actor {
 };
 
 /// Returns true if the timeline's `message` reports the restart of an actor other than these.
-bool is_framework_restart(std::string_view message);
+bool is_framework_restart(const sim::timeline_entry& entry);
 
 /// Adds the three actors to `application` if `config` has the singleton `chief`.
 void add_plain_actors(app& application, const cluster_config& config, actor_ledger& ledger);

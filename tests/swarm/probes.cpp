@@ -4,7 +4,6 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/memory_account.hpp"
-#include "runtime/service/import_records.hpp"
 #include "tests/swarm/workload.hpp"
 
 #include "tests/support/record_counter.capnp.h"
@@ -15,13 +14,14 @@ namespace {
 struct probe_result {
   std::string node;
   std::string group;
-  std::string error;        ///< Empty if the request is done.
+  std::string error;  ///< Empty if the request is done.
+  message::Reason reason = message::Reason::NONE;
   bool was_served = false;  ///< True if the same probe was served in the round before.
 
   /// A rejection for lack of room is a response: reads and deletes still work.
   bool is_served() const {
-    return was_served || error.empty() || error.find("space") != error.npos ||
-           error.find("memory") != error.npos || error.find("overloaded") != error.npos;
+    return was_served || error.empty() || reason == message::Reason::DISK_FULL ||
+           reason == message::Reason::OUT_OF_MEMORY || reason == message::Reason::OVERLOADED;
   }
   std::string describe() const { return fmt::format("{} through {}: {}", group, node, error); }
 };
@@ -47,6 +47,7 @@ std::deque<probe_result> probe_groups(deployment& cluster, const names& nodes,
                     const auto& ended) {
         --*pending;
         result.error = ended.done() ? "" : ended.error_message() + ".";
+        result.reason = ended.state()->result().reason;
       });
     };
     for (const auto& service : cluster.config().services)
@@ -170,17 +171,14 @@ bool lacks_address(deployment& cluster) {
 /// The verdict describes one moment, but a request retries until its timeout. Both are right if a
 /// replica on a failing disk has come and gone in that time, or if leaders or holders keep
 /// changing.
-bool is_flapping(deployment& cluster, const std::string& reason) {
+bool is_flapping(deployment& cluster, finding_code outage) {
   const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
   return std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
-    if (each.time <= since) return false;
-    const bool is_new_leader = each.message.find(" role=leader ") != each.message.npos &&
-                               each.message.find(metadata_group_name) == each.message.npos;
-    const auto started = each.message.find(": instance started");
-    return is_framework_restart(each.message) ||
-           (started != each.message.npos &&
-            reason == "no node runs the singleton " + each.message.substr(0, started)) ||
-           (is_new_leader && reason.find(" no leader") != reason.npos);
+    const bool is_new_leader =
+        each.field("role") == "leader" && each.field("service") != metadata_group_name;
+    return each.time > since && (is_framework_restart(each) ||
+                                 (outage == finding_code::no_holder && each.name == "singleton") ||
+                                 (outage == finding_code::no_leader && is_new_leader));
   });
 }
 
@@ -188,34 +186,28 @@ bool is_flapping(deployment& cluster, const std::string& reason) {
 /// keeps failing. A node then takes a timeout for overload (docs/reference/upgrades.md).
 bool is_explained_by_slow_handler(deployment& cluster, const probe_result& probe) {
   const auto since = cluster.world().now() - cluster.config().timing.request_timeout;
-  return probe.error.starts_with("request timed out") &&
+  return probe.reason == message::Reason::TIMED_OUT &&
          std::ranges::any_of(cluster.world().timeline().entries(), [&](const auto& each) {
-           return each.time > since && each.message.starts_with("heartbeat_late");
+           return each.time > since && each.name == "heartbeat_late";
          });
-}
-
-/// Returns the assignment of the partition that `reason` names, or an empty one.
-assignment blamed_assignment(deployment& cluster, const std::string& reason) {
-  const auto view = cluster.view();
-  for (const auto& [service, placement] : view->placements) {
-    const auto count = static_cast<std::uint32_t>(placement.partitions.size());
-    for (std::uint32_t i = 0; i < count; ++i)
-      if (reason.starts_with(group_name(service, {i, count}) + ": "))
-        return placement.partitions[i];
-  }
-  return {};
 }
 
 /// Returns true if `probe` was forwarded to a partition that a backup has frozen. The freeze is a
 /// record, so only the nodes with records know of it (docs/reference/upgrades.md).
 bool is_frozen_elsewhere(deployment& cluster, const probe_result& probe) {
   const auto* replica = replica_on(cluster.world().node(probe.node), probe.group);
-  return probe.error.starts_with(frozen_cluster_reason) &&
-         (replica == nullptr || replica->view().witness);
+  return probe.reason == message::Reason::FROZEN && (replica == nullptr || replica->view().witness);
 }
 
 std::string find_false_verdict(deployment& cluster, const std::deque<probe_result>& probes) {
-  const auto verdict = cluster.console().findings().front();
+  const auto health = cluster.console().health();
+  const auto found = findings_of(health);
+  const auto verdict = verdict_of(found);
+  const bool lacks_counter = std::ranges::any_of(health.services, [](const service_health& each) {
+    return each.layout->name == "counter" &&
+           std::ranges::count(each.partitions, health_level::unavailable,
+                              &partition_health::level) > 0;
+  });
   const auto failed = std::ranges::find_if(probes, [&](const auto& each) {
     const auto* node = cluster.view()->find(node_id_of(each.node));
     // A healthy cluster does not depend on a drained node.
@@ -223,12 +215,10 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
                                    (node && node->membership == node_membership::active));
   });
   // The probes cover only the services of the first version.
-  if (verdict.level == health_level::unavailable && verdict.reason.starts_with("counter ") &&
-      !serves_counter(cluster))
-    return {};
+  if (lacks_counter && !serves_counter(cluster)) return {};
   if (verdict.level == health_level::unavailable)
     return failed == probes.end() && !lacks_address(cluster) &&
-                   !is_flapping(cluster, verdict.reason)
+                   !is_flapping(cluster, std::ranges::max_element(found, {}, &finding::level)->code)
                ? "the verdict is unavailable, but all requests succeed: " + verdict.reason
                : "";
   for (const auto& probe : probes)
@@ -241,6 +231,25 @@ std::string find_false_verdict(deployment& cluster, const std::deque<probe_resul
   auto problem = failed != probes.end() ? failed->describe() : find_broken_replica(cluster, false);
   if (problem.empty()) problem = cluster.console().command([](auto out) { out.setDescribe(); });
   return problem.empty() ? "" : "the verdict is healthy, but " + problem;
+}
+
+/// Returns true if `found` is right although the node `name` serves, and its records equal those of
+/// the other replicas.
+bool is_rightly_unready(deployment& cluster, const std::string& name, const unreadiness& found) {
+  // The probes cover only the services of the first version.
+  if (found.service == "counter" && !serves_counter(cluster)) return true;
+  auto& node = cluster.world().node(name);
+  // Such a node could not replace another voter, and cannot store the end of a move either.
+  if (node.disk().hanging())
+    return found.rule == readiness_rule::node_works || found.rule == readiness_rule::votes_current;
+  if (found.rule != readiness_rule::votes_current) return false;
+  if (found.condition.cause == condition_cause::DISK_FULL) return node.disk().capacity() != 0;
+  // A node that has restarted during its move may be a voter, and so waits for the leader's word.
+  const auto view = cluster.view();
+  const auto* row = view->find_assignment(found.service, found.partition);
+  return found.condition.vote == vote_state::UNKNOWN && row != nullptr && node.running() &&
+         std::ranges::count(row->joining, node_id_of(name)) > 0 &&
+         row->since(node_id_of(name)) <= node.context()->views->first_version();
 }
 
 /// Counts the jobs that must end by themselves, such as fan-outs. The status does not count jobs.
@@ -275,8 +284,7 @@ std::string find_unserved_group(deployment& cluster, names nodes,
   for (const auto& each : probe_groups(
            cluster, nodes, [&](const auto& group) { return groups.contains(group); },
            {.acknowledge = acknowledgement::quorum, .reads = {read_policy::kind::linearizable}}))
-    if (!each.error.empty() && !each.error.starts_with(frozen_cluster_reason))
-      return each.describe();
+    if (!each.error.empty() && each.reason != message::Reason::FROZEN) return each.describe();
   return {};
 }
 
@@ -328,44 +336,26 @@ std::string find_false_signal(deployment& cluster) {
   const auto probes = probe_and_confirm(cluster);
   if (probes.empty()) return {};
   // A node forgets failed requests, so ask all nodes before any check that takes time.
-  std::map<std::string, std::string> reasons;
+  std::map<std::string, std::optional<unreadiness>> signals;
   for (const auto& name : cluster.reachable())
-    reasons[name] = cluster.console().unready_reason(name);
+    signals[name] = cluster.console().find_unreadiness(name);
   if (auto problem = find_false_verdict(cluster, probes); !problem.empty()) return problem;
   const bool is_flawless =
       std::ranges::all_of(probes, [](const auto& each) { return each.error.empty(); });
-  for (auto& [name, reason] : reasons) {
+  for (auto& [name, unready] : signals) {
     // A proxy forgets its leader if the probes of other partitions have taken long.
-    if (is_flawless && reason.ends_with("no majority of the replicas is reachable")) {
+    if (is_flawless && unready && unready->rule == readiness_rule::reaches_quorum) {
       (void)probe_all(cluster);
-      reason = cluster.console().unready_reason(name);
+      unready = cluster.console().find_unreadiness(name);
     }
     for (const auto& each : probes)
-      if (reason.empty() && each.node == name && !cluster.config().find_singleton(each.group) &&
+      if (!unready && each.node == name && !cluster.config().find_singleton(each.group) &&
           !each.is_served() && !is_frozen_elsewhere(cluster, each) &&
           !is_explained_by_slow_handler(cluster, each))
         return "a node is ready, but does not serve " + each.describe();
-    if (reason.starts_with("counter: ") && !serves_counter(cluster)) continue;
-    // A retiring replica on a hung disk cannot catch up, although the other replicas serve.
-    const auto row = blamed_assignment(cluster, reason);
-    const auto id = node_id_of(name);
-    if (cluster.damage.faults.contains(fault_kind::hang_disk) &&
-        std::ranges::count(row.retiring, id) > 0)
-      continue;
-    // A node that has restarted during its move may be a voter, and so waits for its copy.
-    if (const auto node = cluster.world().node(name).context();
-        node && reason.ends_with("is joining") && std::ranges::count(row.joining, id) > 0 &&
-        row.since(id) <= node->views->first_version())
-      continue;
-    // A replica has caught up only once it has synced the entries, and ends only once its node has
-    // stored the view.
-    if (cluster.world().node(name).disk().hanging() &&
-        (reason.find("is catching up") != reason.npos ||
-         reason.ends_with("has not caught up yet") || reason.ends_with("is retiring")))
-      continue;
-    if (!reason.empty() && is_flawless && !lacks_address(cluster) &&
-        find_broken_replica(cluster).empty())
-      return "a node serves and has caught up, but is not ready: " + name + ": " + reason;
+    if (unready && is_flawless && !is_rightly_unready(cluster, name, *unready) &&
+        !lacks_address(cluster) && find_broken_replica(cluster).empty())
+      return "a node serves and has caught up, but is not ready: " + name + ": " + unready->reason;
   }
   return {};
 }

@@ -1,5 +1,6 @@
 #include "tests/swarm/trial.hpp"
 
+#include "actors/leader_follower/recovery/truncation_journal.hpp"
 #include "runtime/node/memory_account.hpp"
 #include "tests/swarm/actor_trial.hpp"
 #include "tests/swarm/audit.hpp"
@@ -468,9 +469,9 @@ class trial {
     const bool may_diverge = damage.has_lost_commits ||
                              world().coverage().count(coverage_point::majority_lost_power) > 0;
     for (const auto& entry : world().timeline().entries())
-      if (entry.message.starts_with("actor_failed") && !damage.failing_disks.contains(entry.node) &&
+      if (entry.name == "actor_failed" && !damage.failing_disks.contains(entry.node) &&
           !entry.message.ends_with(planned_exception) &&
-          !(may_diverge && entry.message.find("the leader lacks entries") != std::string::npos))
+          !(may_diverge && entry.message.ends_with(raft::truncation_journal::diverged_text)))
         require("safety", entry.message + "\n  on " + entry.node);
     if (damage.failing_disks.empty()) cluster_.stats.mark(check::crashes);
   }

@@ -121,6 +121,14 @@ void quorum_loss_detector::handle_reply(const role_base& self,
   evaluate(self, rules::majority(self.configuration().voter_count()));
 }
 
+condition_cause quorum_loss_detector::problem(const role_base& self) const {
+  if (!reason_.empty()) return condition_cause::QUORUM_LOST;
+  if (cannot_commit()) return condition_cause::CANNOT_COMMIT;
+  const auto voters = self.configuration().voter_count();
+  return unreachable_.size() + rules::majority(voters) > voters ? condition_cause::NO_QUORUM
+                                                                : condition_cause::NONE;
+}
+
 void quorum_loss_detector::fill_status(const role_base& self,
                                        message::ServiceStatus::Builder status) const {
   const auto voters = self.configuration().voter_count();
@@ -129,7 +137,7 @@ void quorum_loss_detector::fill_status(const role_base& self,
   status.setQuorumLost(!reason_.empty());
   if (!reason_.empty()) return status.setReason(reason_);
   if (cannot_commit()) return status.setReason(commit_obstacle_);
-  if (unreachable_.size() + needed <= voters) return;
+  if (problem(self) != condition_cause::NO_QUORUM) return;
   status.setReason(self.group().name + " has no leader: " + join_member_names(self, unreachable_) +
                    (unreachable_.size() == 1 ? " is" : " are") + " unreachable, and " +
                    std::to_string(needed) + " of " + std::to_string(voters) + " nodes are needed");

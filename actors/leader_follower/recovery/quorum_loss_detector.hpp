@@ -31,6 +31,8 @@ class quorum_loss_detector {
   void handle_reply(const role_base& self, message::RecoveryStateReply::Reader reply,
                     const sender& from);
 
+  /// Returns why the group has no quorum, or NONE if it has one or the cause is not known yet.
+  condition_cause problem(const role_base& self) const;
   /// Adds the reason why the group has no quorum, if the reason is known.
   void fill_status(const role_base& self, message::ServiceStatus::Builder status) const;
 

@@ -235,9 +235,7 @@ void mark_diverged_and_restart(follower_actor* self) {
   next.votes_intact = next.can_vote() && !next.rolled_back;
   next.kind = recovery_kind::recovering;
   next.diverged = true;
-  persist_recovery_state(self, std::move(next), [] {
-    throw std::runtime_error{"the leader lacks entries that this replica has committed"};
-  });
+  persist_recovery_state(self, std::move(next), [] { throw std::runtime_error{diverged_text}; });
 }
 
 /// Journals the log from index `first` in chunks, then restarts the replica. Entries that cannot be

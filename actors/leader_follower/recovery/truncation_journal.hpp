@@ -54,6 +54,10 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
 
 namespace truncation_journal {
 
+/// The error with which handle_divergence() ends the role.
+inline constexpr const char* diverged_text =
+    "the leader lacks entries that this replica has committed";
+
 /// Returns true if all log entries after `last` have been copied to the loss journal (the on-disk
 /// record of discarded writes) and may be truncated now. Otherwise starts the copy, or joins a copy
 /// in progress, and returns false. When the copy completes, calls on_done(journaled) unless the

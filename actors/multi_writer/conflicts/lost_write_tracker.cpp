@@ -328,9 +328,11 @@ void lost_write_tracker::decide_conflicts(log_index scanned_to) {
 /// Logs that the journal may omit lost writes. `records` is the number of affected records.
 void lost_write_tracker::report_incomplete(const std::string& records) const {
   self_.node().ports.log->write(
-      severity::event, self_.node().name + ": " + records + " records of " + group_.name() +
-                           " were written during an outage that outlasted the log retention: the "
-                           "loss journal may omit lost writes, or list them without their request");
+      severity::event,
+      self_.node().name + ": " + records + " records of " + group_.name() +
+          " were written during an outage that outlasted the log retention: the "
+          "loss journal may omit lost writes, or list them without their request",
+      {{"event", "loss_journal_gap"}, {"service", group_.name()}});
 }
 
 loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std::string> keys,

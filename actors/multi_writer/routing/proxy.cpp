@@ -2,6 +2,7 @@
 
 #include "actors/multi_writer/reporting.hpp"
 #include "actors/multi_writer/routing/request_router.hpp"
+#include "actors/replica/condition.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "runtime/cluster/link_table.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -60,15 +61,24 @@ class proxy_actor final : public node_actor {
   }
 
   void send_status(const understudy::sender& to) {
-    const auto needed = group_.required_acks(settings_.needs);
+    const auto reads = group_.required_acks(settings_.reads);
+    const auto writes = group_.required_acks(settings_.writes);
+    const auto needed = std::max(reads, writes);
     const auto running = router_->running_count();
+    // The executor may reach the replicas that a cut link hides from this node.
+    const bool lacks_quorum = running < needed && !(node().links->cut_links(node().id) > 0 &&
+                                                    router_->is_executor_ready());
+    const auto cause = lacks_quorum                    ? condition_cause::NO_QUORUM
+                       : router_->executor().is_none() ? condition_cause::NO_LEADER
+                                                       : condition_cause::NONE;
     const auto fill = [&](message::ServiceStatus::Builder status) {
       fill_settings(status, node(), group_);
       status.setRole(message::Role::PROXY);
       status.setCaughtUp(true);
-      // The executor may reach the replicas that a cut link hides from this node.
-      if (running < needed &&
-          !(node().links->cut_links(node().id) > 0 && router_->is_executor_ready()))
+      write_condition(status, {cause == condition_cause::NONE ? service_state::FORWARDS
+                                                              : service_state::REFUSES,
+                               vote_state::NONE, cause, reads, writes});
+      if (lacks_quorum)
         status.setReason(quorum_unavailable_text(needed, group_.replicas().size(), running));
       else if (router_->executor().is_none())
         status.setReason(router_->waiting_reason());

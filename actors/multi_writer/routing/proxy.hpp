@@ -13,8 +13,9 @@ namespace understudy::multi_writer {
 /// How the clients of a partition use the replicas.
 struct proxy_settings {
   bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
-  /// The replicas that a request with the service's default levels needs.
-  acknowledgement needs = acknowledgement::async;
+  /// The sizes of the read and the write quorum with the service's default levels.
+  acknowledgement reads = acknowledgement::async;
+  acknowledgement writes = acknowledgement::async;
 };
 
 /// Spawns the proxy of one partition.

@@ -107,7 +107,8 @@ status check_log_end(const ports& node_ports, const group& replica_group) {
                                         watermark_path(replica_group.directory) +
                                         " and restart the node"};
   node_ports.log->write(severity::event,
-                        **lost + ": the replica fetches the lost entries from the other replicas");
+                        **lost + ": the replica fetches the lost entries from the other replicas",
+                        {{"event", "log_damaged"}});
   return done{};
 }
 

@@ -58,10 +58,11 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
         [watch = shared_from_this(), position](done) { watch->await_disk(position + 1); });
   }
 
-  /// Only this lane shows a stalled disk, because a bulk job may also take long on a good disk.
+  /// Only this lane shows a stalled disk, because a bulk job may also take long on a good disk. The
+  /// notice makes the node unready, so it must spare a saturated disk that still answers requests.
   void probe_log_lane() {
     disk_awaited_since_ = self_.now();
-    report_stalled_disk(*disk_awaited_since_, self_.node().timing.request_timeout / 4);
+    report_stalled_disk(*disk_awaited_since_, self_.node().timing.request_timeout);
     self_.run_job(
         lane::log, [] { return done{}; },
         [watch = shared_from_this()](done) { watch->disk_awaited_since_.reset(); });

@@ -26,9 +26,7 @@ using table = text_table;
 
 std::string lag_of(cluster_status::Reader cluster, message::ServiceStatus::Reader status,
                    capnp::Text::Reader node) {
-  for (const auto role_without_lag :
-       {message::Role::ACTIVE, message::Role::PASSIVE, message::Role::PROXY})
-    if (status.getRole() == role_without_lag) return "-";
+  if (status.getRole() == message::Role::PROXY) return "-";
   auto leader = leader_of(cluster, status.getName().cStr(), status.getPartition());
   if (!leader) return "?";
   std::optional<std::uint64_t> lag;
@@ -60,15 +58,23 @@ std::string epoch_of(message::ServiceStatus::Reader status) {
   return status.getEpoch() == 0 ? "-" : std::to_string(status.getEpoch());
 }
 
+/// A singleton, a virtual address and a stateless service have no log, and report no `acknowledge`.
 void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
              message::ServiceStatus::Reader status) {
+  const bool has_log = status.hasAcknowledge();
+  const auto figure = [has_log](std::uint64_t value) {
+    return has_log ? std::to_string(value) : "-";
+  };
+  const bool needs_no_leader = status.getRole() == message::Role::PROXY ||
+                               status.getCondition().getService() == service_state::SERVES;
   rows.push_back({node.getNode(), "up", name_of(status), std::string{role_name(status.getRole())},
                   epoch_of(status),
-                  status.getLeader().size() > 0              ? status.getLeader().cStr()
-                  : status.getRole() == message::Role::PROXY ? "-"
-                                                             : "none",
-                  std::to_string(status.getCommitIndex()), std::to_string(status.getAppliedIndex()),
-                  std::to_string(status.getRecords()), lag_of(cluster, status, node.getNode())});
+                  status.getLeader().size() > 0 ? status.getLeader().cStr()
+                  : needs_no_leader             ? "-"
+                                                : "none",
+                  figure(status.getCommitIndex()), figure(status.getAppliedIndex()),
+                  figure(status.getRecords()),
+                  has_log ? lag_of(cluster, status, node.getNode()) : "-"});
 }
 
 /// Adds one row for all partitions of a service on `node`. The LAG column shows the maximum over
@@ -76,10 +82,11 @@ void add_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::
 void add_summary_row(table& rows, cluster_status::Reader cluster, cluster_status::Node::Reader node,
                      message::ServiceStatus::Reader summary, std::string_view verb) {
   std::uint64_t lag = 0;
-  for (auto status : summary.getPerPartition())
-    if (auto leader = leader_of(cluster, summary.getName().cStr(), status.getPartition()))
-      for (auto replica : leader->getReplicas())
-        if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
+  for (auto other : cluster.getNodes())
+    for (auto source : groups_of(other))
+      if (source.getName() == summary.getName() && is_led_by(source, other.getNode()))
+        for (auto replica : source.getReplicas())
+          if (replica.getNode() == node.getNode()) lag = std::max(lag, replica.getLagEntries());
   auto role =
       fmt::format("{} {} of {}", verb, summary.getLeaderPartitions(), summary.getPartitions());
   if (summary.getStoredPartitions() < summary.getPartitions())
@@ -231,12 +238,13 @@ std::string leader_column_title(const cluster_config& config) {
   return text.empty() ? "LEADER" : text;
 }
 
-/// Prints the findings after the verdict. A next step that has been printed is not repeated.
+/// Prints the findings after the first, which the verdict states. A next step that has been printed
+/// is not repeated.
 void print_further_findings(cluster_status::Reader cluster) {
   std::set<std::string> steps;
-  for (bool is_verdict = true; auto each : cluster.getFindings()) {
+  for (bool is_first = true; auto each : cluster.getFindings()) {
     const bool has_new_step = steps.insert(each.getNextStep()).second;
-    if (std::exchange(is_verdict, false)) continue;
+    if (std::exchange(is_first, false)) continue;
     print_line("{}{}{}{}", each.getLevel() == "healthy" ? "warning: " : "", each.getReason().cStr(),
                has_new_step ? "; next step: " : "", has_new_step ? each.getNextStep().cStr() : "");
   }

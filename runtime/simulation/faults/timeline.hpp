@@ -11,7 +11,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
+#include <string_view>
 
 namespace understudy::sim {
 
@@ -21,6 +23,16 @@ struct timeline_entry {
   std::string node;
   severity level;
   std::string message;  ///< The log event's name, followed by the fields as name=value.
+  /// The name of a node's log record or, for a sentence, its field `event`. Checks decide by the
+  /// name and the fields, because the wording of a message may change.
+  std::string name = {};
+  std::map<std::string, std::string, std::less<>> fields = {};
+
+  /// Returns the value of the field `key`, or an empty string.
+  std::string_view field(std::string_view key) const {
+    const auto found = fields.find(key);
+    return found == fields.end() ? std::string_view{} : found->second;
+  }
 };
 
 /// Formats an entry as one line with the time in seconds, the node, the severity and the message.

@@ -76,7 +76,7 @@ class log_port final : public log_sink {
     // replica on purpose names the work "injected".
     if (message == "replica_stalled" && !has_field("work", "injected"))
       world.report_violation(incarnation_->name + ": " + text);
-    world.log(*incarnation_, level, std::move(text));
+    world.log(*incarnation_, level, std::move(text), /*is_call=*/false, message, fields);
   }
 
  private:

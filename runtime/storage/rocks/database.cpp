@@ -1,5 +1,6 @@
 #include "runtime/storage/rocks/database.hpp"
 
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <algorithm>
@@ -53,7 +54,7 @@ failure to_failure(const rocksdb::Status& rocks_status, const std::string& path)
   auto text = path + ": " + rocks_status.ToString();
   std::ranges::replace(text, '\n', ' ');
   if (rocks_status.IsNotSupported() || text.find("newer version of RocksDB") != std::string::npos)
-    return {errc::newer_format, text + "; run the newer program"};
+    return {errc::newer_format, text + newer_format_advice};
   if (rocks_status.IsNoSpace()) return {errc::disk_full, std::move(text)};
   if (rocks_status.IsCorruption() || rocks_status.IsPathNotFound())
     return {errc::corrupted, std::move(text)};

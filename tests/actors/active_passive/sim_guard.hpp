@@ -79,7 +79,7 @@ class sim_guard {
     std::vector<finding> findings;
     std::vector<std::string> ready;  ///< The nodes whose /readyz returns 200.
 
-    health_level level() const { return findings.front().level; }
+    health_level level() const { return verdict_of(findings).level; }
     /// Returns all findings and their next steps.
     std::string text() const;
   };

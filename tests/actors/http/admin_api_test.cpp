@@ -29,7 +29,10 @@ TEST_F(AdminApi, ReturnsStatusInTheDocumentedFormat) {
       "\"partitions\":1,\"leader_partitions\":0,\"leaderless_partitions\":0,\"disk_full\":false,"
       "\"peer_disks_full\":false,\"caught_up\":true,\"stored_partitions\":1,\"last_epoch\":0,"
       "\"incomplete\":false,\"electing\":false,\"cannot_commit\":false,\"quorum_lost\":false,"
-      "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0,\"outdated\":false}],"
+      "\"idempotency_bytes\":0,\"idempotency_oldest_ms\":0,\"outdated\":false,"
+      "\"idempotency_evicted_age_ms\":0,"
+      "\"condition\":{\"service\":\"serves\",\"vote\":\"current\",\"cause\":\"none\","
+      "\"read_quorum\":0,\"write_quorum\":0}}],"
       "\"version\":\"" +
           std::string{version_string} + "\"");
 }
@@ -47,9 +50,6 @@ TEST_F(AdminApi, IsReadyWhenALeaderIsKnownAndTheReplicaServes) {
   script->leader = "";
   EXPECT_EQ(get("/readyz").status, 503);
   EXPECT_EQ(get("/readyz").body, "{\"error\":\"things: no leader is known\"}");
-  script->leader = "a";
-  script->role = message::Role::CANDIDATE;
-  EXPECT_EQ(get("/readyz").body, "{\"error\":\"things: this replica is candidate\"}");
 }
 
 // A node with a full disk still serves reads. If a full disk failed the readiness probe, a load

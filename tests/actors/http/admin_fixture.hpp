@@ -4,6 +4,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/http/admin_api.hpp"
+#include "actors/replica/condition.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "runtime/net/http/http_client.hpp"
 #include "runtime/posix/live_clock.hpp"
@@ -117,6 +118,12 @@ class fake_replica final : public understudy::node_actor {
       status.setRole(script_->role);
       status.setEpoch(3);
       status.setCaughtUp(true);
+      using understudy::condition_cause, understudy::service_state, understudy::vote_state;
+      understudy::write_condition(
+          status, script_->leader.empty()
+                      ? understudy::replica_condition{service_state::REFUSES, vote_state::CURRENT,
+                                                      condition_cause::NO_LEADER}
+                      : understudy::replica_condition{service_state::SERVES, vote_state::CURRENT});
       status.setLeader(script_->leader);
       if (!script_->status_reason.empty()) status.setReason(script_->status_reason);
       status.setDiskFull(script_->disk_full);

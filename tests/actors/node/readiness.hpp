@@ -12,7 +12,9 @@ namespace understudy {
 inline std::string unready_reason(simulated_cluster& cluster, const std::string& node,
                                   const reported_service& service) {
   const auto snapshot = snapshot_of(cluster.node(node));
-  return snapshot ? node_unready_reason(*snapshot, {service}) : "the node does not respond";
+  if (!snapshot) return "the node does not respond";
+  const auto found = find_unready_partition(*snapshot, {service});
+  return found ? found->reason : "";
 }
 
 /// Polls /readyz on `node` as a rolling update does. Returns the last error, or an empty string

@@ -3,13 +3,14 @@
 #include "actors/status/readiness.hpp"
 #include "actors/status/verdict.hpp"
 #include "runtime/json/json.hpp"
-#include "runtime/service/import_records.hpp"
 
 #include <capnp/message.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <map>
 
 namespace understudy {
 namespace {
@@ -24,8 +25,10 @@ struct Verdict : testing::Test {
   cluster_view view;
   std::deque<capnp::MallocMessageBuilder> messages;
   std::vector<node_observation> observations{{"a"}, {"b"}, {"c"}};
+  std::string metadata_leader = "a";
 
   Verdict() {
+    view.version = first_view_version(1);
     config.services.push_back({.name = "kv"});
     for (const auto& each : observations) config.nodes.emplace_back().name = each.name;
   }
@@ -38,6 +41,14 @@ struct Verdict : testing::Test {
     auto status = messages.emplace_back().initRoot<message::NodeStatus>();
     EXPECT_TRUE(from_json(R"({"services":[{)" + replica + "}]}", status)) << replica;
     if (!status.getServices()[0].hasName()) status.getServices()[0].setName("kv");
+    status.setViewVersion(view.version);
+    if (view.placements.contains("_metadata")) {
+      auto group = status.initMetadata();
+      EXPECT_TRUE(from_json(
+          "{" + raft(node == metadata_leader ? "leader" : "follower", metadata_leader) + "}",
+          group));
+      group.setName("_metadata");
+    }
     auto peers = status.initNodes(alive.find('d') == alive.npos ? 3 : 4);
     for (unsigned i = 0; i < peers.size(); ++i) {
       peers[i].setName(std::string(1, "abcd"[i]));
@@ -47,8 +58,34 @@ struct Verdict : testing::Test {
     return status;
   }
 
-  static std::string replica(const std::string& role, const std::string& leader) {
-    return R"("role":")" + role + R"(","leader":")" + leader + '"';
+  /// Returns the JSON members of a replica with the condition that is usual for `role`. A replica
+  /// with several writers needs `quorum` replicas.
+  static std::string replica(const std::string& role, const std::string& leader, int quorum = 0) {
+    const std::map<std::string, std::array<const char*, 3>> conditions{
+        {"leader", {"serves", "current", "none"}},
+        {"replica", {"serves", "current", "none"}},
+        {"active", {"serves", "current", "none"}},
+        {"follower", {"forwards", "current", "none"}},
+        {"passive", {"forwards", "current", "none"}},
+        {"abstaining", {"forwards", "abstains", "none"}},
+        {"candidate", {"refuses", "current", "no_leader"}},
+        {"bootstrap", {"waits", "lost", "no_leader"}},
+        {"recovering", {leader.empty() ? "refuses" : "forwards", "lost", "catching_up"}},
+        {"rejecting", {"refuses", "current", "no_quorum"}},
+        {"proxy", {"forwards", "none", "none"}},
+        {"draining", {"refuses", "none", "stopping"}}};
+    const auto [service, vote, cause] = conditions.at(role);
+    return fmt::format(
+        R"("role":"{}","leader":"{}","condition":{{"service":"{}","vote":"{}","cause":"{}",)"
+        R"("read_quorum":{},"write_quorum":{}}})",
+        role == "abstaining" ? "passive" : role, leader, service, vote, cause, std::min(quorum, 1),
+        quorum);
+  }
+  static void post_notice(message::NodeStatus::Builder status, const char* code, const char* node) {
+    auto notice = status.initNotices(1)[0];
+    notice.setCode(code);
+    notice.initNodes(1).set(0, node);
+    notice.initValues(1).set(0, "9000");
   }
   static std::string raft(const std::string& role, const std::string& leader, int epoch = 1,
                           std::string_view voters = "abc") {
@@ -82,6 +119,12 @@ struct Verdict : testing::Test {
     view.placements["kv"] = {.replication_factor = 3, .partitions = {{.replicas = ids("abc")}}};
     return view.placements["kv"].partitions[0];
   }
+  /// Puts kv on `replicas`, in a cluster of the nodes a, b and c.
+  assignment& place_kv(std::string_view replicas, group_kind kind = group_kind::raft) {
+    if (view.nodes.empty()) use_view_of("abc");
+    view.placements["kv"] = {.kind = kind, .partitions = {{.replicas = ids(replicas)}}};
+    return view.placements["kv"].partitions[0];
+  }
   std::string node_list(const controller_report* controller) {
     auto list = messages.emplace_back().initRoot<message::NodeList>();
     write_node_list(list, view, health(), controller);
@@ -94,8 +137,14 @@ struct Verdict : testing::Test {
     return assess_cluster(layout, observations);
   }
   std::string verdict() {
-    const auto first = findings_of(health()).front();
+    const auto first = verdict_of(findings_of(health()));
     return name_of(first.level) + (": " + first.reason) + " | " + first.next_step;
+  }
+  std::string codes() {
+    std::string text;
+    for (const auto& each : findings_of(health()))
+      text += (text.empty() ? "" : " ") + std::string{name_of(each.code)};
+    return text;
   }
 };
 
@@ -104,17 +153,19 @@ TEST_F(Verdict, IsHealthyWithAllReplicas) {
   EXPECT_EQ(verdict(), "healthy: all 3 nodes are up, and every service is available | ");
 }
 
-TEST_F(Verdict, NamesAWitnessThatAloneHasTheNewestEntries) {
-  const auto verdict_with = [this](std::array<int, 3> last_indexes) {
-    for (std::size_t i = 0; i < 3; ++i)
-      report(std::string(1, "abc"[i]), "abc",
-             replica("follower", "") + R"(,"last_index":)" + std::to_string(last_indexes[i]) +
-                 R"(,"members":[{"kind":"voter","name":"a"},)"
-                 R"({"kind":"voter","name":"b"},{"kind":"witness","name":"c"}])");
+TEST_F(Verdict, AdvisesARecoveryOnlyIfAWitnessAloneHasTheNewestEntries) {
+  place_kv("abc");
+  view.nodes[2].is_witness = true;
+  const auto verdict_with = [this](std::array<std::uint64_t, 3> last_indexes) {
+    for (std::size_t i = 0; i < 3; ++i) {
+      auto own = report(std::string(1, "abc"[i]), "abc", raft("candidate", "")).getServices()[0];
+      own.setLastIndex(last_indexes[i]);
+      if (i == 2) own.setRole(message::Role::WITNESS);
+    }
     return verdict();
   };
-  EXPECT_THAT(verdict_with({5, 6, 6}), testing::Not(HasSubstr("cannot lead")));
-  EXPECT_THAT(verdict_with({6, 6, 7}), HasSubstr("only c, which cannot lead"));
+  EXPECT_THAT(verdict_with({5, 6, 6}), testing::Not(HasSubstr("recover")));
+  EXPECT_THAT(verdict_with({6, 6, 7}), HasSubstr("run the command recover"));
 }
 
 TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) {
@@ -152,44 +203,102 @@ TEST_F(Verdict, WarnsThatRaftToleratesNoFurtherFailure) {
             "the network");
 }
 
-TEST_F(Verdict, FollowsThePreviousWriteLevelUntilTheRestart) {
+TEST_F(Verdict, FollowsTheLevelsThatTheReplicasRunWith) {
   kv().replication = replication_pattern::leaderless;
   kv().acknowledge = acknowledgement::all;
-  auto status = report("a", "a", replica("replica", "a") + R"(,"acknowledge":"async")");
-  EXPECT_THAT(verdict(), StartsWith("unavailable"));
-  status.initRestartKeys(1).set(0, "service.kv.acknowledge");
-  EXPECT_THAT(verdict(), StartsWith("degraded"));
+  report("a", "a", replica("replica", "a", 1));
+  EXPECT_THAT(verdict(), StartsWith("degraded: nodes b and c are unreachable; one more failure"));
+  report("a", "a", replica("replica", "a", 2));
+  EXPECT_THAT(verdict(), HasSubstr("(2 of 3 are needed) | start b or c,"));
+  report("a", "a", replica("replica", "a", 3));
+  EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start b and c,"));
 }
 
-TEST_F(Verdict, IgnoresALeaderThatIsUnreachable) {
+TEST_F(Verdict, StatesAnOutageTogetherWithTheCauseThatRanksBeforeIt) {
   report("b", "bc", raft("follower", "a"));
   report("c", "bc", raft("follower", "a"));
-  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader | wait"));
+  EXPECT_EQ(codes(), "node_unreachable no_leader");
+  EXPECT_EQ(
+      verdict(),
+      "unavailable: kv has no leader; node a is unreachable | start a, or repair the network");
+}
+
+// Each of the two faults alone leaves a quorum.
+TEST_F(Verdict, IsUnavailableIfTheOnlyLinkedQuorumHasAStalledDisk) {
+  for (const bool is_raft : {true, false}) {
+    if (!is_raft) kv().replication = replication_pattern::leader_leader;
+    const auto own = [&](const std::string& node) {
+      return is_raft ? raft(node == "a" ? "leader" : "follower", "a") : replica("leader", node, 2);
+    };
+    report("a", "ac", own("a"));
+    report("b", "b", own("b"));
+    auto status = report("c", "ac", own("c"));
+    EXPECT_EQ(verdict_of(findings_of(health())).level, health_level::degraded);
+    post_notice(status, "disk_stalled", "c");
+    EXPECT_THAT(codes(), StartsWith("disk_stalled link_cut"));
+    EXPECT_THAT(verdict(), testing::MatchesRegex("unavailable: .*check or replace the disk of c"));
+  }
+}
+
+TEST_F(Verdict, MergesEqualFindingsOfSeveralNodesAndServices) {
+  config.services.push_back({.name = "shop"});
+  report_healthy_raft();
+  for (const auto* node : {"b", "c"})
+    report(node, "abc", raft("follower", "a") + R"(,"disk_full":true)");
+  EXPECT_EQ(codes(), "disk_full no_leader");
+  EXPECT_THAT(verdict(), HasSubstr("shop has no leader; the disks of b and c are full"));
+  observations[0].status = observations[1].status = std::nullopt;
+  report("c", "c", raft("candidate", ""));
+  EXPECT_THAT(verdict(),
+              StartsWith("unavailable: kv and shop have no quorum, because nodes a and b"));
+}
+
+TEST_F(Verdict, KeepsTheTextsOfACodeOfANewerRelease) {
+  report_healthy_raft();
+  auto notice = report("c", "abc", raft("follower", "a")).initNotices(1)[0];
+  notice.setCode("future");
+  notice.setReason("a {0} <problem>");
+  EXPECT_EQ(verdict(), "degraded: a {0} <problem> | ");
+  notice.setIsWarning(true);
+  EXPECT_EQ(codes(), "ok unknown_warning");
+}
+
+TEST_F(Verdict, AdvisesInitOnlyWhileNoNodeHasACluster) {
+  post_notice(report("c", "abc", replica("proxy", "")), "not_initialized", "c");
+  EXPECT_THAT(codes(), StartsWith("not_initialized"));
+  report("a", "abc", raft("leader", "a"));
+  report("b", "abc", raft("follower", "a"));
+  EXPECT_EQ(codes(), "awaits_cluster replica_behind");
 }
 
 TEST_F(Verdict, IgnoresTheEndedFreezeOrRestoreOfALaggingFollower) {
-  for (const auto* marker : {frozen_cluster_reason, unfinished_restore_reason}) {
+  for (const auto cause : {condition_cause::FROZEN, condition_cause::RESTORING}) {
+    const replica_condition marked{service_state::REFUSES, vote_state::CURRENT, cause};
     report_healthy_raft();
-    report("c", "abc", raft("follower", "a")).getServices()[0].setReason(marker);
+    write_condition(report("c", "abc", raft("follower", "a")).getServices()[0], marked);
     EXPECT_THAT(verdict(), testing::Not(StartsWith("unavailable")));
-    report("a", "abc", raft("leader", "a")).getServices()[0].setReason(marker);
+    write_condition(report("a", "abc", raft("leader", "a")).getServices()[0], marked);
     EXPECT_THAT(verdict(), StartsWith("unavailable: kv rejects"));
   }
 }
 
 TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {
+  place_kv("abc");
   const std::string reason = R"(,"reason":"no votes")";
   report("a", "abc", raft("candidate", "", 1, "axy") + reason);
-  report("b", "abc", replica("proxy", ""));
-  report("c", "abc", replica("proxy", ""));
+  report("b", "abc", replica("recovering", ""));
+  report("c", "abc", replica("recovering", ""));
   EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
   for (const auto* node : {"a", "b", "c"}) report(node, "abc", raft("recovering", "") + reason);
   EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
   for (const auto* node : {"a", "b"}) report(node, "abc", raft("candidate", "") + reason);
-  EXPECT_THAT(verdict(), HasSubstr("read the events"));
+  EXPECT_THAT(verdict(), testing::Not(HasSubstr("recover")));
+  for (const auto* node : {"a", "b", "c"}) report(node, "abc", replica("bootstrap", ""));
+  EXPECT_THAT(verdict(), testing::Not(HasSubstr("recover"))) << "the group is being created";
 }
 
 TEST_F(Verdict, AdvisesNoRecoveryForANodeThatIsStillHeardFrom) {
+  place_kv("abc");
   auto status = report("c", "c", raft("candidate", ""));
   EXPECT_THAT(verdict(), HasSubstr("recover --lost a,b"));
   status.initRecentlyHeard(1).set(0, "a");
@@ -204,6 +313,7 @@ TEST_F(Verdict, AdvisesNoRecoveryIfIntactNodesElectNoLeader) {
     auto status = report(node, "abc", raft("candidate", ""));
     status.setUptimeMillis(30'000);
     status.setMetadata(status.getServices()[0].asReader());
+    status.getMetadata().setName("_metadata");
   }
   const auto found = findings_of(health());
   EXPECT_THAT(found.back().reason, HasSubstr("the metadata group has no leader"));
@@ -212,9 +322,9 @@ TEST_F(Verdict, AdvisesNoRecoveryIfIntactNodesElectNoLeader) {
 
 TEST_F(Verdict, CountsNoLinkToAReplicaThatHasLostItsData) {
   kv().replication = replication_pattern::leaderless;
-  report("a", "ac", replica("replica", "a"));
-  report("b", "b", replica("replica", "b"));
-  report("c", "ac", replica("recovering", "a"));
+  report("a", "ac", replica("replica", "a", 2));
+  report("b", "b", replica("replica", "b", 2));
+  report("c", "ac", replica("recovering", "a", 2));
   EXPECT_THAT(verdict(), HasSubstr("the replicas cannot reach each other"));
 }
 
@@ -252,14 +362,13 @@ TEST_F(Verdict, CountsNoReplicaThatHasLostItsDataTowardTheQuorum) {
   report("a", "abc", raft("leader", "a") + R"(,"reason":"b and c have lost their data")");
   report("b", "abc", raft("recovering", "a"));
   report("c", "abc", raft("recovering", "a"));
-  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no leader: b and c have lost their data"));
+  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum: b and c have lost their data"));
 }
 
 TEST_F(Verdict, NamesTheNodeForWhichTheBootstrapWaits) {
   for (const auto* node : {"a", "b"})
     report(node, "ab", replica("bootstrap", "") + R"(,"reason":"waits for c")");
-  EXPECT_EQ(verdict(),
-            "unavailable: kv has no leader: waits for c | start c, or repair the network");
+  EXPECT_THAT(verdict(), testing::EndsWith("; waits for c | start c, or repair the network"));
 }
 
 TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {
@@ -271,34 +380,12 @@ TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {
   EXPECT_EQ(findings_of(health()).size(), 2u);
 }
 
-TEST_F(Verdict, DependsOnTheAcknowledgementWithSeveralLeaders) {
-  kv().replication = replication_pattern::leader_leader;
-  report("c", "c", replica("leader", "c"));
-  kv().acknowledge = acknowledgement::async;
-  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable; one more failure"));
-  kv().acknowledge = acknowledgement::quorum;
-  EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum"));
-}
-
-TEST_F(Verdict, DependsOnBothQuorumsWithoutALeader) {
-  kv().replication = replication_pattern::leaderless;
-  report("b", "bc", replica("replica", "b"));
-  report("c", "bc", replica("replica", "c"));
-  EXPECT_THAT(verdict(), HasSubstr("degraded: node a is unreachable; one more failure"));
-  kv().acknowledge = acknowledgement::async;
-  EXPECT_THAT(verdict(), HasSubstr("degraded: node a is unreachable; the other nodes serve"));
-  kv().reads.mode = read_policy::kind::all;
-  EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start a,"));
-}
-
 TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
   kv().replication = replication_pattern::leaderless;
-  use_view_of("abc");
-  view.placements["_metadata"].partitions = {{.replicas = ids("abc")}};
-  view.placements["kv"].partitions = {{.replicas = ids("abcxy")}};
-  const auto rejecting = replica("rejecting", "") + R"(,"reason":"too few")";
+  place_kv("abcxy", group_kind::multi_writer);
+  const auto rejecting = replica("rejecting", "", 3) + R"(,"reason":"too few")";
   for (const auto* node : {"a", "b"}) report(node, "abc", rejecting);
-  report("c", "abc", replica("catching up", "a"));
+  report("c", "abc", replica("recovering", "a", 3) + R"(,"incomplete":true)");
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
   EXPECT_THAT(verdict(), HasSubstr("if nothing changes, run the command recover"));
   observations[2].status.reset();
@@ -308,15 +395,14 @@ TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
 
 TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHasLeft) {
   kv().replication = replication_pattern::leaderless;
-  kv().acknowledge = acknowledgement::async;
-  use_view_of("abc");
-  auto& row = (view.placements["kv"].partitions = {{.replicas = ids("abx")}}).front();
-  report("a", "abc", replica("catching up", "b"));
-  report("b", "abc", replica("replica", "b"));
-  report("c", "abc", replica("proxy", "b"));
-  EXPECT_EQ(verdict(),
-            "degraded: kv is not up to date on a | wait for the replicas to catch up; if they wait "
-            "for a node that has left the cluster, run the command recover");
+  auto& row = place_kv("abx", group_kind::multi_writer);
+  report("a", "abc", replica("recovering", "b", 1) + R"(,"incomplete":true)");
+  report("b", "abc", replica("replica", "b", 1));
+  report("c", "abc", replica("proxy", "b", 1));
+  EXPECT_THAT(
+      verdict(),
+      testing::MatchesRegex(
+          "degraded: kv is not up to date on a .* left the cluster, run the command recover"));
   row.replicas = ids("ab");
   EXPECT_THAT(verdict(), testing::Not(HasSubstr("recover")));
 }
@@ -324,8 +410,7 @@ TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHa
 TEST_F(Verdict, AdvisesARebuildIfEnoughReplicasRemainToCopyFrom) {
   kv().replication = replication_pattern::leaderless;
   kv().acknowledge = acknowledgement::all;
-  use_view_of("abc");
-  view.placements["kv"].partitions = {{.replicas = ids("abcx")}};
+  place_kv("abcx", group_kind::multi_writer);
   for (const auto* node : {"a", "b", "c"})
     report(node, "abc", replica("rejecting", "") + R"(,"reason":"too few")");
   EXPECT_THAT(verdict(), testing::EndsWith("add one with run --join"));
@@ -336,9 +421,9 @@ TEST_F(Verdict, IgnoresAnExecutorThatRejectsRequests) {
   auto& row = add_fourth_node();
   row = {.replicas = ids("bcd"), .step = move_step::switching, .joining = ids("d")};
   report("a", "abcd", replica("proxy", "c"));
-  report("b", "abcd", replica("catching up", "c"));
+  report("b", "abcd", replica("recovering", "c"));
   report("c", "abcd", replica("rejecting", ""));
-  report("d", "abcd", replica("joining", "c"));
+  report("d", "abcd", replica("proxy", "c"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has too few working replicas"));
 }
 
@@ -388,26 +473,27 @@ TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
 TEST_F(Verdict, CountsNoGranterWithAnEmptyDisk) {
   config.services.clear();
   config.singletons.emplace_back().name = "tickets";
-  report("a", "ac", R"("name":"tickets","incomplete":true,)" + replica("passive", ""));
+  report("a", "ac", R"("name":"tickets",)" + replica("abstaining", ""));
   report("c", "ac", R"("name":"tickets",)" + replica("passive", ""));
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node runs the singleton tickets, because "
                                     "node b is unreachable | start b"));
-  report("a", "abc", R"("name":"tickets","incomplete":true,)" + replica("passive", "b"));
+  report("a", "abc", R"("name":"tickets",)" + replica("abstaining", "b"));
   report("b", "abc", R"("name":"tickets",)" + replica("active", "b"));
   report("c", "abc", R"("name":"tickets",)" + replica("passive", "b"));
   EXPECT_THAT(verdict(), StartsWith("degraded: tickets is not up to date on a"));
 }
 
-TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForAGranterThatHasLeft) {
+TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForGrantersThatHaveLeft) {
   config.services.clear();
   config.singletons.emplace_back().name = "tickets";
   use_view_of("abc");
   view.placements["tickets"] = {
       .kind = group_kind::lease,
-      .partitions = {{.replicas = ids("abc"), .step = move_step::switching, .retiring = ids("x")}}};
+      .partitions = {
+          {.replicas = ids("abc"), .step = move_step::switching, .previous = ids("axy")}}};
   for (const auto* node : {"a", "b", "c"})
     report(node, "abc", R"("name":"tickets",)" + replica("passive", ""));
-  EXPECT_THAT(verdict(), HasSubstr("if nothing changes, run the command recover"));
+  EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
 }
 
 TEST_F(Verdict, NamesTwoActiveNodes) {
@@ -440,10 +526,10 @@ TEST_F(Verdict, IsHealthyWhileAReplicaMoves) {
                        .joining = ids("d"),
                        .leaving = node_id_of("a"),
                        .retiring = ids("a")};
-  report("a", "abcd", replica("retiring", "b"));
+  report("a", "abcd", replica("proxy", "b"));
   for (const auto* node : {"b", "c"})
     report(node, "abcd", replica("replica", node) + R"(,"replicas":[{"node":"d","lag_ms":9000}])");
-  report("d", "abcd", replica("joining", "b"));
+  report("d", "abcd", replica("proxy", "b"));
   EXPECT_EQ(verdict(),
             "healthy: all 4 nodes are up, and every service is available; 1 replica is moving | ");
   const controller_report controller{
@@ -487,10 +573,21 @@ TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
   EXPECT_THAT(node_list(&controller), HasSubstr("any more; its records stay on a and b"));
 }
 
-/// The readiness of a node that hears the nodes in `alive`.
+/// The readiness of the nodes of a cluster with kv on a, b and c, and a proxy on d.
 struct Readiness : Verdict {
+  using service = service_state;
+  using vote = vote_state;
+  assignment& row = add_fourth_node();
+
+  static frame frame_of(const replica_condition& condition, const char* executor = "") {
+    return make_frame<message::ServiceStatus>({}, [&](auto status) {
+      write_condition(status, condition);
+      status.setLeader(executor);
+    });
+  }
+  /// Returns the snapshot of a `node` that hears the nodes in `alive`.
   node_snapshot view_from(const std::string& node, std::string_view alive,
-                          std::chrono::seconds uptime) {
+                          std::chrono::seconds uptime = {}) {
     node_snapshot seen{.peers = {},
                        .services = {},
                        .uptime = uptime,
@@ -500,148 +597,113 @@ struct Readiness : Verdict {
       seen.peers.push_back({each, "", node_state::alive, 0, "", {}});
     return seen;
   }
+  static std::optional<readiness_rule> broken_rule(node_snapshot seen,
+                                                   const replica_condition& condition = {},
+                                                   const char* executor = "") {
+    seen.services["kv"].emplace(0, frame_of(condition, executor));
+    const auto found = find_unready_partition(seen, {{"kv"}});
+    return found ? std::optional{found->rule} : std::nullopt;
+  }
 };
 
-TEST_F(Readiness, NeedsOnlyReachableReplicasForAPartitionThatIsNotSettledHere) {
-  auto& row = add_fourth_node();
-  const auto reason_of = [&](const char* node, const char* alive) {
-    return node_unready_reason(view_from(node, alive, {}), {{"kv"}});
+TEST_F(Readiness, WaitsForEachReplicaThatMayVote) {
+  const auto waits = [&](const char* node, vote_state own) {
+    return broken_rule(view_from(node, "abcd"), {service::FORWARDS, own}) ==
+           readiness_rule::votes_current;
   };
-  EXPECT_EQ(reason_of("d", "ab"), "");
-  EXPECT_EQ(reason_of("d", "a"), "kv: no majority of the replicas is reachable");
+  for (const auto each : {vote::UNKNOWN, vote::NONE, vote::BEHIND, vote::LOST}) {
+    EXPECT_TRUE(waits("a", each));
+    EXPECT_FALSE(waits("d", each));
+  }
   row = {.replicas = ids("bcd"),
          .step = move_step::switching,
          .joining = ids("d"),
          .retiring = ids("a")};
-  EXPECT_EQ(reason_of("d", "abc"), "");
-  EXPECT_EQ(reason_of("b", "acd"), "kv: the local replica does not respond");
+  for (const auto* node : {"a", "d"}) {
+    EXPECT_FALSE(waits(node, vote::NONE));
+    EXPECT_TRUE(waits(node, vote::BEHIND));
+  }
+  EXPECT_TRUE(waits("a", vote::UNKNOWN));
+  EXPECT_FALSE(waits("d", vote::UNKNOWN)) << "the move has begun after the start of d";
 }
 
-TEST_F(Readiness, NeedsOnlyTheExecutorOfARetiringReplicaIfTheServiceHasNoQuorum) {
-  add_fourth_node().retiring = ids("d");
-  const auto reason_of = [&](const char* alive, std::vector<std::string> without_quorum) {
-    auto seen = view_from("d", alive, {});
-    seen.without_quorum = std::move(without_quorum);
-    seen.services["kv"].emplace(0, make_frame<message::ServiceStatus>({}, [](auto status) {
-                                  status.setName("kv");
-                                  status.setRole(message::Role::RETIRING);
-                                  status.setLeader("a");
-                                }));
-    return node_unready_reason(seen, {{"kv"}});
+TEST_F(Readiness, OutlastsAnElectionButNoRefusal) {
+  const auto seen = view_from("a", "bd");
+  EXPECT_EQ(broken_rule(seen, {service::WAITS, vote::CURRENT}), std::nullopt);
+  EXPECT_EQ(broken_rule(seen, {service::FORWARDS, vote::CURRENT}, "c"), std::nullopt)
+      << "c has just died";
+  EXPECT_EQ(broken_rule(seen, {service::REFUSES, vote::CURRENT}), readiness_rule::accepts);
+}
+
+TEST_F(Readiness, NeedsTheLinksToAnExecutorAndItsQuorum) {
+  const replica_condition proxy{service::FORWARDS, vote::NONE};
+  EXPECT_EQ(broken_rule(view_from("d", "ab"), proxy), std::nullopt);
+  EXPECT_EQ(broken_rule(view_from("d", "a"), proxy), readiness_rule::reaches_quorum);
+  const auto writer = [](std::size_t quorum) {
+    return replica_condition{service::SERVES, vote::CURRENT, condition_cause::NONE, 1, quorum};
   };
-  EXPECT_EQ(reason_of("a", {"kv"}), "");
-  EXPECT_NE(reason_of("a", {}), "");
-  EXPECT_NE(reason_of("", {"kv"}), "");
+  EXPECT_EQ(broken_rule(view_from("a", ""), writer(1), "a"), std::nullopt);
+  EXPECT_EQ(broken_rule(view_from("a", ""), writer(2), "a"), readiness_rule::reaches_quorum);
+  auto one_way = view_from("d", "abc");
+  for (const auto each : ids("abcd")) one_way.deaf_to[each] = {};
+  one_way.deaf_to[node_id_of("d")] = ids("a");
+  EXPECT_EQ(broken_rule(one_way, proxy, "a"), readiness_rule::reaches_quorum);
+  EXPECT_EQ(broken_rule(one_way, proxy, "b"), std::nullopt);
 }
 
-/// The readiness of nodes that run the singleton `desk`, whose granters are a, b and c.
-struct SingletonReadiness : Readiness {
-  SingletonReadiness() {
-    add_fourth_node();
-    view.placements["desk"] = {.kind = group_kind::lease, .partitions = {{.replicas = ids("abc")}}};
-  }
-
-  std::string reason_of(const std::string& node, std::string_view alive, message::Role role) {
-    auto seen = view_from(node, alive, {});
-    seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [&](auto status) {
-                                    status.setName("desk");
-                                    status.setRole(role);
-                                  }));
-    return node_unready_reason(seen, {{"desk"}});
-  }
-};
-
-TEST_F(SingletonReadiness, DoesNotWaitForAnElection) {
-  EXPECT_EQ(reason_of("a", "bcd", message::Role::CANDIDATE), "");
-}
-
-TEST_F(SingletonReadiness, NeedsNoMajorityOfTheGranters) {
-  EXPECT_EQ(reason_of("a", "d", message::Role::PASSIVE), "");
-  EXPECT_EQ(reason_of("d", "a", message::Role::INELIGIBLE), "");
+TEST_F(Readiness, FollowsTheResponses) {
+  auto seen = view_from("a", "bcd");
+  seen.unserved = {"kv"};
+  EXPECT_EQ(broken_rule(seen, {service::SERVES, vote::CURRENT}, "a"),
+            readiness_rule::gets_responses);
 }
 
 // A request that crashes each instance would otherwise take all nodes out of the load balancer.
-TEST_F(SingletonReadiness, IgnoresTheCooldownAfterACrashLoop) {
-  EXPECT_EQ(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
-}
-
-TEST_F(SingletonReadiness, WaitsUntilAGranterHasLoadedItsGrantAndTheView) {
-  EXPECT_NE(reason_of("a", "bcd", message::Role::OPENING), "");
-  view.placements["desk"].partitions[0].replicas = ids("abcd");
-  view.is_provisional = true;
-  EXPECT_NE(reason_of("a", "bcd", message::Role::INELIGIBLE), "");
-}
-
-TEST_F(SingletonReadiness, WarnsWhileAGranterWithAnEmptyDiskGrantsNothing) {
-  const auto warning_of = [&](bool is_incomplete) {
-    auto seen = view_from("a", "bcd", {});
-    seen.services["desk"].emplace(0, make_frame<message::ServiceStatus>({}, [&](auto status) {
-                                    status.setIncomplete(is_incomplete);
-                                  }));
-    return lease_warning(seen);
-  };
-  EXPECT_EQ(warning_of(true), "this node does not grant the lease of desk yet");
-  EXPECT_EQ(warning_of(false), "");
+TEST_F(Readiness, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
+  view.placements["kv"].kind = group_kind::lease;
+  EXPECT_EQ(broken_rule(view_from("a", "")), readiness_rule::votes_current);
+  EXPECT_EQ(broken_rule(view_from("a", ""), {service::REFUSES, vote::CURRENT}), std::nullopt);
+  auto seen = view_from("a", "bcd");
+  const replica_condition empty{service::FORWARDS, vote::ABSTAINS};
+  EXPECT_EQ(broken_rule(seen, empty), std::nullopt);
+  EXPECT_EQ(lease_warning(seen), "");
+  seen.services["kv"].emplace(0, frame_of(empty));
+  EXPECT_EQ(lease_warning(seen), "this node does not grant the lease of kv yet");
 }
 
 TEST_F(Readiness, IgnoresAServiceThatAnUpgradeHasNotBroughtToAllNodes) {
-  add_fourth_node();
-  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
   view.nodes[1].missing_groups = {"kv"};
-  EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
+  EXPECT_EQ(broken_rule(view_from("a", "bcd")), std::nullopt);
 }
 
 TEST_F(Readiness, IgnoresAServiceThatADrainingNodeLacksOnlyWhileThatNodeHasAReplica) {
-  auto& row = add_fourth_node();
   view.nodes[2].missing_groups = {"kv"};
   view.nodes[2].membership = node_membership::draining;
-  for (const bool has_moved : {false, true}) {
-    row.is_bootstrapped = has_moved;
-    EXPECT_EQ(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
-  }
+  EXPECT_EQ(broken_rule(view_from("a", "bcd")), std::nullopt);
   row.replicas = ids("abd");
-  EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
-  // Node c runs no replica that could end the hand-over.
-  row.retiring = ids("c");
-  for (const auto step : {move_step::none, move_step::copying}) {
-    row.step = step;
-    EXPECT_NE(node_unready_reason(view_from("a", "bcd", {}), {{"kv"}}), "");
-  }
+  row.retiring = ids("c");  // Node c runs no replica that could end the hand-over.
+  EXPECT_EQ(broken_rule(view_from("a", "bcd")), readiness_rule::votes_current);
 }
 
-TEST_F(Readiness, ChecksThePartitionsThatADrainingNodeWithoutTheServiceHasLeft) {
-  add_fourth_node();
-  view.placements["kv"].partitions.push_back({.replicas = ids("abd")});
-  view.nodes[2].missing_groups = {"kv"};
-  view.nodes[2].membership = node_membership::draining;
-  auto seen = view_from("a", "bcd", {});
-  seen.unserved = {"kv/0", "kv/1"};
-  const std::vector<reported_service> services{{.name = "kv", .partitions = 2}};
-  EXPECT_EQ(node_unready_reason(seen, services), "kv/1: the local replica does not respond");
-  EXPECT_EQ(unserved_reason(seen, services), "kv/1: the writes through this node get no response");
-}
-
-TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhereAMajorityExists) {
+TEST_F(Readiness, WaitsForTheMetadataReplicaOnlyWhileTheGroupCanHelp) {
   using std::chrono::seconds;
-  add_fourth_node();
   const auto waits = [](const node_snapshot& seen) {
-    return !metadata_unready_reason(seen, *timing::profile("lan")).empty();
+    return awaits_metadata(seen, *timing::profile("lan"));
   };
   EXPECT_TRUE(waits(view_from("a", "", seconds{0})));
-  EXPECT_TRUE(waits(view_from("a", "b", seconds{10})));
-  EXPECT_FALSE(waits(view_from("d", "abc", seconds{10})));
-  EXPECT_FALSE(waits(view_from("a", "d", seconds{10})));
+  EXPECT_TRUE(waits(view_from("a", "b", seconds{5})));
+  EXPECT_FALSE(waits(view_from("d", "abc", seconds{5})));
+  EXPECT_FALSE(waits(view_from("a", "d", seconds{5})));
   EXPECT_EQ(metadata_problem(view_from("a", "d", seconds{10})),
             "the metadata group has no majority");
   auto late = view_from("a", "b", seconds{60});
+  EXPECT_FALSE(waits(late));
+  late.metadata = frame_of({service::REFUSES, vote::LOST});
   EXPECT_FALSE(waits(late)) << "the group elects no leader";
-  for (const bool is_caught_up : {false, true}) {
-    late.metadata = make_frame<message::ServiceStatus>({}, [&](auto status) {
-      status.setLeader("b");
-      status.setCaughtUp(is_caught_up);
-    });
-    EXPECT_EQ(waits(late), !is_caught_up);
-  }
+  late.metadata = frame_of({service::FORWARDS, vote::BEHIND}, "b");
+  EXPECT_TRUE(waits(late));
+  late.metadata = frame_of({service::FORWARDS, vote::CURRENT}, "b");
+  EXPECT_FALSE(waits(late));
 }
 
 TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {
@@ -653,7 +715,7 @@ TEST_F(Verdict, BoundsTheNodesThatAReportInvents) {
     peers[i].setForeign("yes");
   }
   EXPECT_EQ(health().nodes.size(), assessed_nodes_max);
-  EXPECT_EQ(findings_of(health()).size(), 20u);
+  EXPECT_LE(findings_of(health()).size(), 20u);
 }
 
 }  // namespace

@@ -114,7 +114,11 @@ TEST(NoMajority, IsReportedWithTheUnreachableNodes) {
   EXPECT_TRUE(eventually([&] {
     return cluster.http_get("a", "/readyz").find(reason) != std::string::npos;
   })) << cluster.http_get("a", "/readyz");
-  EXPECT_NE(cluster.command("a", "status").output.find(reason), std::string::npos);
+  EXPECT_TRUE(eventually([&] {
+    return cluster.command("a", "status")
+               .output.find("kv has no quorum, because nodes b and c are unreachable") !=
+           std::string::npos;
+  }));
 }
 
 // Garbage and impossible lengths each get one error reply, and then the node closes the connection.

@@ -59,7 +59,7 @@ TEST_P(ForcedRecovery, RepairsTheGroupsOfRunningNodesThatLostTheirDisks) {
     operated_cluster run{options_for(GetParam(), 3, 2)};
     for (const auto* name : {wiped.first, wiped.second}) run.node(name).restart_empty();
     run.world.run_for(20s);
-    const auto verdict = run.console.findings().front();
+    const auto verdict = run.console.verdict();
     const bool is_raft = GetParam() == raft_pattern;
     EXPECT_EQ(verdict.level, is_raft ? health_level::unavailable : health_level::degraded);
     EXPECT_THAT(verdict.reason, HasSubstr("has lost its quorum"));
@@ -151,7 +151,7 @@ TEST(Recover, DoesNotKeepADirectoryThatWasEmptiedMeanwhile) {
       10s));
   run.node("b").restart_empty();
   run.world.run_for(15s);
-  EXPECT_THAT(run.console.findings().front().next_step, HasSubstr("recover"));
+  EXPECT_THAT(run.console.verdict().next_step, HasSubstr("recover"));
   EXPECT_THAT(run.console.recover({}), HasSubstr("continues with the log of a"));
   EXPECT_EQ(run.increment("a", 2), counters);
 }
@@ -195,7 +195,7 @@ TEST(Recover, HelpsAMajorityThatOnlyHasUncertainVotes) {
     run.node(name).start();
   }
   run.world.run_for(10s);
-  EXPECT_THAT(run.console.findings().front().next_step, HasSubstr("recover --lost c"));
+  EXPECT_THAT(run.console.verdict().next_step, HasSubstr("recover --lost c"));
   EXPECT_THAT(run.console.recover({"c"}), HasSubstr("courier continues with the log"));
   EXPECT_EQ(run.increment("a", 2), counters);
 }

@@ -56,7 +56,7 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDisk) {
                                     10s);  // Delays the catch-up.
     run.world.run_for(3s);
     EXPECT_NE(run.console.unready_reason("a"), "");
-    EXPECT_THAT(run.console.status(), StartsWith("degraded: courier is not up to date on a"));
+    EXPECT_THAT(run.console.status(), testing::ContainsRegex("courier[a-z ]* not up to date on a"));
     ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
     run.node("b").restart_empty();
     ASSERT_EQ(run.settle(), "");
@@ -88,7 +88,8 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDiskUntilItsRemovalIsCommitted)
       run.world.run_until([&] { return std::ranges::any_of(others, has_appended_removal); }, 60s));
   for (const auto& name : others) run.node(name).disk().hang();
   run.world.run_for(300ms);
-  EXPECT_THAT(run.console.unready_reason("a"), StartsWith("courier: "));
+  const auto unready = find_unready_partition(*snapshot_of(run.node("a")), {{"courier"}});
+  EXPECT_TRUE(unready && unready->rule == readiness_rule::votes_current);
 }
 
 /// One run of a sweep: a random cluster in which replicas move, and its operator.
@@ -159,7 +160,7 @@ class trial {
       if (!reason.empty() && is_flawless && !may_lose_quorum_ && !is_full(name))
         return name + " serves, but: " + reason;
     }
-    const auto level = run.console.findings().front().level;
+    const auto level = run.console.verdict().level;
     const bool is_available = std::ssize(served) == counters;
     if (!is_available && !may_lose_quorum_) return "a partition has lost its quorum";
     if (level == health_level::unavailable ? is_flawless : !is_available) return "wrong verdict";
@@ -169,7 +170,7 @@ class trial {
 
   /// Takes the next step of the verdict. Returns the status, or an empty string if it is healthy.
   std::string follow_advice() {
-    const auto verdict = run.console.findings().front();
+    const auto verdict = run.console.verdict();
     if (verdict.level == health_level::healthy) return {};
     const auto& step = verdict.next_step;
     history += fmt::format("{} s: {}; {}\n", run.world.now() / 1s, verdict.reason, step);
@@ -275,9 +276,13 @@ TEST(Readiness, AFollowerThatFallsBehindUnderLoadIsUnreadyOnlyDuringALongSnapsho
     ASSERT_EQ(run.change_blob<courier::Add>(i), "");
   ASSERT_TRUE(has_reached(coverage_point::snapshot_transfer_started));
   run.world.run_for(1s);
-  EXPECT_EQ(run.console.unready_reason("c"), "");
+  // The stalled disk only stands in for a slow transfer.
+  const auto is_behind = [&] {
+    return find_unready_partition(*snapshot_of(run.node("c")), {{"courier"}}).has_value();
+  };
+  EXPECT_FALSE(is_behind());
   run.world.run_for(2 * options.timing.request_timeout);
-  EXPECT_THAT(run.console.unready_reason("c"), HasSubstr("catching up"));
+  EXPECT_TRUE(is_behind());
   run.node("c").disk().unhang();
   EXPECT_EQ(run.await([&] { return run.console.unready_reason("c"); }), "");
 }
@@ -296,6 +301,64 @@ TEST_P(Truth, TheSignalsFollowTheResponsesWhileAllDisksHang) {
   for (const auto& name : run.world.nodes()) run.node(name).disk().unhang();
   EXPECT_EQ(run.await_healthy(), "");
   EXPECT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
+}
+
+/// Writes to all partitions through `nodes` for `length`, without waiting for the outcomes.
+void keep_writing(operated_cluster& run, const std::vector<std::string>& nodes, duration length) {
+  for (const auto end = run.world.now() + length; run.world.now() < end; run.world.run_for(1s))
+    for (const auto& name : nodes)
+      for (int i = 0; i < counters; ++i)
+        (void)run.client(name).call<courier::Add>(ref<courier::sink>{std::to_string(i)},
+                                                  [](auto add) { add.setAmount(1); });
+}
+
+// The rolling restart would otherwise stop node b, and with it all writes.
+TEST_P(Truth, AVoterWhoseDiskHangsIsNotReady) {
+  auto options = options_for(GetParam(), 3, 1);
+  options.priorities = {{"a", 2}};
+  operated_cluster run{options};
+  run.node("c").disk().hang();
+  keep_writing(run, {"a"}, 20s);
+  EXPECT_NE(run.console.unready_reason("c"), "");
+  EXPECT_EQ(run.console.unready_reason("a") + run.console.unready_reason("b"), "");
+  EXPECT_EQ(run.console.verdict().code, finding_code::disk_stalled) << run.console.status();
+  run.node("c").disk().unhang();
+  EXPECT_EQ(run.await([&] { return run.console.unready_reason("c"); }), "");
+}
+
+TEST_P(Truth, AVoterThatMissesTheWritesOnAFullDiskIsNotReady) {
+  auto options = options_for(GetParam(), 3, 1);
+  options.priorities = {{"a", 2}};
+  options.configure = [](cluster_config& config) { config.log.segment_bytes = 64u << 10; };
+  operated_cluster run{options};
+  run.node("c").disk().capacity(run.node("c").disk().used_bytes());
+  run.fill(200);
+  const auto unready = run.console.find_unreadiness("c");
+  ASSERT_TRUE(unready) << run.console.status();
+  EXPECT_EQ(unready->condition.cause, condition_cause::DISK_FULL);
+  EXPECT_EQ(run.console.unready_reason("a") + run.console.unready_reason("b"), "");
+  run.node("c").disk().capacity(0);
+  EXPECT_EQ(run.await([&] { return run.console.unready_reason("c"); }), "");
+}
+
+// Nodes a and b can store writes, but each of them reaches only node c, which cannot.
+TEST_P(Truth, AHangingDiskAndACutLinkComeBeforeTheOutageThatTheyCause) {
+  operated_cluster run{options_for(GetParam(), 3, 4)};
+  run.node("c").disk().hang();
+  run.world.network().split({"a"}, {"b"});
+  keep_writing(run, {"a", "b"}, 30s);
+  for (const auto& name : run.world.nodes())
+    ASSERT_FALSE(
+        std::ranges::all_of(run.add_to_all(name, 1), [](auto& each) { return each.done(); }));
+  const auto found = run.console.findings();
+  SCOPED_TRACE(run.console.status());
+  EXPECT_EQ(verdict_of(found).level, health_level::unavailable);
+  ASSERT_GE(found.size(), 3u);
+  EXPECT_EQ(found[0].code, finding_code::disk_stalled);
+  EXPECT_EQ(found[0].nodes, std::vector<std::string>{"c"});
+  EXPECT_EQ(found[1].code, finding_code::link_cut);
+  EXPECT_LE(found.size(), 8u);
+  EXPECT_EQ(run.console.health().recover_command, "");
 }
 
 TEST_P(Truth, BusyPeersLeaveNoPartitionUnserved) {

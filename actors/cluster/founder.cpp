@@ -112,7 +112,7 @@ class founder final : public node_actor {
   // -- The node that has received the command
 
   void add_command(const init_command& command) {
-    if (!is_waiting()) return command.on_done(describe_outcome(false));
+    if (!is_waiting()) return finish(command, false);
     commands_.push_back({command.on_done, now() + node().timing.request_timeout});
     repeat_commands();
   }
@@ -130,8 +130,6 @@ class founder final : public node_actor {
     });
   }
 
-  /// Each group needs all its replicas for its first start. The commands therefore wait for the
-  /// first controller, so that a script can stop a node as soon as `init` has returned.
   void finish_waiting() {
     if (is_waiting()) return;
     report_waiting();
@@ -139,16 +137,23 @@ class founder final : public node_actor {
       const auto update = make_view_update(node(), encode_view(*node().view()));
       for (const auto& each : names_) (void)node().send(node_id_of(each), update);
     }
-    const auto outcome = describe_outcome(node().identity->origin().found_groups.empty());
     for (const auto& each : std::exchange(commands_, {}))
-      send_cluster_command(
-          node(), [](auto command) { command.setDescribe(); },
-          [each, outcome](const auto&) { each.on_done(outcome); });
+      finish(each, node().identity->origin().found_groups.empty());
   }
 
-  std::string describe_outcome(bool is_new) const {
-    return "the cluster " + node().cluster +
-           (is_new ? " has been created" : " exists already; nothing was changed");
+  /// The first view may still be on one disk only, and each group needs all its replicas for its
+  /// first start. Only a controller's reply, or a later view, shows that a node may stop.
+  void finish(const init_command& command, bool is_new) const {
+    const auto text = "the cluster " + node().cluster +
+                      (is_new ? " has been created" : " exists already; nothing was changed");
+    if (node().view()->version > first_view_version(1)) return command.on_done(text);
+    send_cluster_command(
+        node(), [](auto out) { out.setDescribe(); },
+        [command, text](const auto& reply) {
+          if (reply) return command.on_done(text);
+          command.on_done(failure{errc::unreachable,
+                                  "the cluster is not complete; start all nodes, and repeat init"});
+        });
   }
 
   // -- The coordinator
@@ -239,8 +244,10 @@ class founder final : public node_actor {
                            const std::string& coordinator) const {
     const auto own = node().identity->id();
     const cluster_id wanted{request.getProposedId()};
-    // A new id shows that the view agent is storing a first view.
-    if (!is_waiting() || !origin.found_groups.empty() || (own != first_id_ && !is_coordinator()) ||
+    const bool is_storing_view = own != first_id_ && !is_coordinator();
+    // A member that has lost only its view needs the command if no other node has a view.
+    const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
+    if (!is_waiting() || is_storing_view || was_member ||
         (!own.is_none() && !wanted.is_none() && own != wanted))
       return describe_member();
     if (read_names(request.getNodes()) != names_ || coordinator != names_.front())

@@ -51,9 +51,10 @@ status publish_first_view(const node_context& node, const cluster_config& config
   if (stored && node.settings) node.settings->follow(*stored);
   if (stored) node.views->publish(std::move(*stored));
   if (!stored && stored.error().code == errc::corrupted)
-    return failure{errc::corrupted, node.ports.disk->real_path("") + ": " + stored.error().text +
-                                        "; if the cluster has other nodes, copy this file from one "
-                                        "of them, and otherwise delete it"};
+    return failure{errc::corrupted,
+                   node.ports.disk->real_path("") + ": " + stored.error().text +
+                       "; if the cluster has other nodes, copy this file from one "
+                       "of them, and otherwise delete it, start the node, and run `init`"};
   if (!stored && stored.error().code != errc::not_found) return stored.error();
   if (node.view()->generation() > 0) return done{};
   auto first = configured_view(*node.view(), config);

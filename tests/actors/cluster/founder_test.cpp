@@ -156,6 +156,16 @@ TEST_F(InterruptedInit, BindsANodeWhoseFileChanges) {
   EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("interrupted init of a, b and c"));
 }
 
+TEST(RepeatedInit, SucceedsOnlyOnceTheMetadataGroupHasTheView) {
+  simulated_cluster cluster{manual(), counter_service};
+  start_init(cluster, "a");
+  ASSERT_TRUE(cluster.advance_until([&] { return !id_of(cluster, "a").is_none(); }, 1s));
+  for (const auto* each : {"b", "c"}) cluster.node(each).crash();
+  EXPECT_THAT(obstacle_of(cluster.init("a")), HasSubstr("not complete"));
+  for (const auto* each : {"b", "c"}) cluster.node(each).start();
+  EXPECT_EQ(obstacle_of(cluster.init("a")), "");
+}
+
 TEST(ConcurrentInit, GivesOneClusterDespiteFaults) {
   for (std::uint64_t seed = 1; seed <= test::soak_seeds(100); ++seed) {
     SCOPED_TRACE(seed);

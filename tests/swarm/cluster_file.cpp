@@ -178,7 +178,7 @@ cluster_file draw_cluster_file(choices& draw) {
   draw_services(file, draw);
   draw_keys(file, draw, "cluster", {{"profile", {"'fast'", "'lan'", "'lan'", "'lan'", "'wan'"}}},
             0.7);
-  draw_keys(file, draw, "cluster", {{"users", {"'users.toml'"}}}, 0.5);
+  draw_keys(file, draw, "cluster", {{"users", {"'users.toml'"}}, {"auto_init", {"false"}}}, 0.5);
   for (int i = 0; i < count; ++i) draw_node(file, draw, {static_cast<char>('a' + i)});
   draw_settings(file, draw, 0.5);
   // The program sets its hook if the file has `sample`. The collector is never reachable.

@@ -19,6 +19,7 @@ struct cluster_file {
 
   /// Adds a `[[node]]` table with only the required keys.
   void add_node(const std::string& name);
+  bool has_auto_init() const { return !shared.at("cluster").contains("auto_init"); }
   std::string text() const;
   /// Parses the file for a program that has exactly the file's services and singletons.
   result<cluster_config> parse() const;

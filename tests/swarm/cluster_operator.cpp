@@ -3,6 +3,7 @@
 #include "actors/backup/backup_agent.hpp"
 #include "actors/backup/restore_backup.hpp"
 #include "actors/backup/take_backup.hpp"
+#include "actors/cluster/founder.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_contact.hpp"
 #include "runtime/cluster/node_settings.hpp"
@@ -67,19 +68,22 @@ bool lacks_successor(const cluster_view& view) {
 
 const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::table() {
   using self = cluster_operator;
-  static const std::map<std::string, void (self::*)()> rows{{"lead", &self::lead},
-                                                            {"join", &self::join},
-                                                            {"drain", &self::drain},
-                                                            {"remove", &self::remove},
-                                                            {"replace", &self::replace},
-                                                            {"pause", &self::pause_moves},
-                                                            {"settings", &self::apply_settings},
-                                                            {"users", &self::change_users},
-                                                            {"backup", &self::back_up},
-                                                            {"recover", &self::recover},
-                                                            {"change_file", &self::change_file},
-                                                            {"grow_file", &self::grow_file},
-                                                            {"upgrade", &self::upgrade}};
+  static const std::map<std::string, void (self::*)()> rows{
+      {"init", &self::init},
+      {"empty_boot", &self::boot_without_volume},
+      {"lead", &self::lead},
+      {"join", &self::join},
+      {"drain", &self::drain},
+      {"remove", &self::remove},
+      {"replace", &self::replace},
+      {"pause", &self::pause_moves},
+      {"settings", &self::apply_settings},
+      {"users", &self::change_users},
+      {"backup", &self::back_up},
+      {"recover", &self::recover},
+      {"change_file", &self::change_file},
+      {"grow_file", &self::grow_file},
+      {"upgrade", &self::upgrade}};
   return rows;
 }
 
@@ -94,6 +98,97 @@ void cluster_operator::run(const planned_command& command) {
   random_ = sim::random_stream{command.seed};
   cluster_.note("operator: " + command.name);
   (this->*table().at(command.name))();
+}
+
+// -- Creation and volumes
+
+void cluster_operator::start_init(const std::string& name) {
+  auto& node = cluster_.world().node(name);
+  if (!node.running() || node.paused()) return;
+  // An empty node whose file lists no other node has nobody to ask, and believes the operator.
+  if (!cluster_.view()->is_provisional && node.context()->view()->is_provisional &&
+      cluster_.machines.at(name).file.nodes.size() == 1)
+    return;
+  const auto on_done = [&cluster = cluster_, name](const result<std::string>& outcome) {
+    auto& world = cluster.world();
+    if (!outcome) return;
+    // The cluster's view follows that of a node only at the end of an event.
+    world.after({}, [&cluster, name] {
+      if (cluster.view()->is_provisional)
+        cluster.world().fail("`init` at " + name + " has succeeded without a committed view");
+    });
+  };
+  node.call([&] { metadata::init_cluster(*node.context(), on_done); });
+}
+
+/// Runs `init` at several nodes at once, and may end a node or its disk meanwhile.
+void cluster_operator::init() {
+  auto& world = cluster_.world();
+  const auto wait = [&] {
+    world.run_for(random_.between(0s, cluster_.config().timing.heartbeat) /
+                  (1 << random_.between(0, 6)));
+  };
+  for (auto count = random_.between(1, 3); count > 0; --count) {
+    start_init(any_member());
+    wait();
+  }
+  const auto name = any_member();
+  auto& node = world.node(name);
+  if (!node.running() || random_.bernoulli(0.3)) return;
+  if (random_.bernoulli(0.5) && cluster_.try_swap_disk(name))
+    node.restart_empty();
+  else
+    node.restart();
+  wait();
+  if (random_.bernoulli(0.7)) start_init(any_member());
+}
+
+std::string cluster_operator::create_cluster() {
+  if (!cluster_.view()->is_provisional) return {};
+  if (!cluster_.machines.begin()->second.file.has_auto_init())
+    for (auto count = random_.between(1, 2); count > 0; --count) start_init(any_member());
+  return "the cluster has not been created";
+}
+
+/// Boots a node without its volume, alone or ahead of the others after an outage, and may mount the
+/// volume again later. Prefers the first node, whose file may list no other node.
+void cluster_operator::boot_without_volume() {
+  auto& world = cluster_.world();
+  const auto patience = 20 * cluster_.config().timing.election_timeout_min;
+  cluster_.await([this] { return cluster_.describe_pending_moves(); }, patience);
+  const auto name = random_.bernoulli(0.5) ? cluster_.members().front() : any_member();
+  if (cluster_.machines.at(name).is_lost || !cluster_.try_swap_disk(name)) return;
+  const auto stopped = random_.bernoulli(0.5) ? cluster_.reachable() : names{};
+  for (const auto& each : stopped) world.node(each).kill();
+  world.node(name).kill();
+  const auto volume = world.node(name).disk().back_up();
+  const auto left_at = world.now();
+  world.node(name).restart_empty();
+  world.run_for(random_.between(0s, patience));
+  for (const auto& each : stopped) world.node(each).start();
+  if (random_.bernoulli(0.4)) return;
+  world.run_for(random_.between(0s, 2 * patience));
+  return_volume(name, volume, left_at);
+}
+
+void cluster_operator::return_volume(const std::string& name, const sim::disk_backup& volume,
+                                     duration left_at) {
+  if (!cluster_.try_swap_disk(name)) return;
+  auto& node = cluster_.world().node(name);
+  node.kill();
+  node.disk().restore(volume, /*copied=*/false);
+  const auto id =
+      load_directory_id(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk())));
+  // To a peer that does not know the newer directory, the volume is an old disk image.
+  if (!std::ranges::all_of(cluster_.members(), [&](const std::string& each) {
+        const auto& peer = cluster_.world().node(each).context();
+        return each == name || (peer && names_newer_directory(*peer->view(), node.id(), id));
+      })) {
+    cluster_.excused().add_hidden_rollback(name, left_at);
+    cluster_.damage.has_lost_commits = cluster_.damage.has_hidden_rollback = true;
+  }
+  cluster_.damage.failing_disks.insert(name);
+  node.start();
 }
 
 // -- Leaders and nodes
@@ -138,7 +233,9 @@ void cluster_operator::add_node(bool is_random) {
 
 void cluster_operator::replace() {
   const auto name = any_member();
+  const bool has_cluster = !cluster_.view()->is_provisional;
   if (!cluster_.try_lose_disk(name)) return;
+  if (!has_cluster) return cluster_.world().node(name).restart_empty();
   cluster_.machines.at(name).is_lost = true;
   cluster_.machines.at(name).is_witness = cluster_.view()->find(node_id_of(name))->is_witness;
   cluster_.world().node(name).crash();
@@ -335,7 +432,6 @@ void cluster_operator::grow_file() {
     cluster_.world().node(name).kill();
   }
   for (const auto& name : added) cluster_.machines.at(name) = {grown};
-  cluster_.damage.has_grown_files = true;
   for (const auto& list : {old_nodes, added})
     for (const auto& name : list) cluster_.world().node(name).start();
 }
@@ -469,6 +565,7 @@ void cluster_operator::follow_advice() {
 }
 
 std::string cluster_operator::finish() {
+  (void)create_cluster();
   remove_misconfigured_nodes();
   accept_rollbacks_of_empty_nodes(cluster_);
   const bool is_second =

@@ -29,6 +29,8 @@ class cluster_operator {
   /// Makes each further backup freeze the cluster for a moment, and copy the jobs of `record`.
   void freeze_for_backups(const client_record& record) { record_ = &record; }
   void run(const planned_command& command);
+  /// Runs `init` if the cluster still needs it. Returns an empty string once the cluster exists.
+  std::string create_cluster();
   /// Repeats the procedures that faults have interrupted, and undoes pauses and drains. Returns
   /// what remains to be done, or an empty string.
   std::string finish();
@@ -44,6 +46,8 @@ class cluster_operator {
   using command_writer = std::function<void(message::ClusterCommand::Builder)>;
   static const std::map<std::string, void (cluster_operator::*)()>& table();
 
+  void init();
+  void boot_without_volume();
   void lead();
   void join();
   void drain();
@@ -60,6 +64,8 @@ class cluster_operator {
 
   /// With `is_random`, the node may be a witness, or have any priority, weight, zone and host.
   void add_node(bool is_random);
+  void start_init(const std::string& name);
+  void return_volume(const std::string& name, const sim::disk_backup& volume, duration left_at);
   std::string any_member();
   std::string new_name() const;
   /// Returns the error, or an empty string.

@@ -53,9 +53,10 @@ void apply_config(node_context& node, const cluster_config& config) {
   if (node.view()->generation() > 0) node.settings->follow(*node.view());
 }
 
-/// docs/operate/recovery.md: a node that knows no other node is reset with `run --join`.
-bool knows_peers(const machine& host) {
-  return host.joined || host.file.nodes.size() > 1;
+/// docs/operate/deploy.md: with `auto_init`, an empty node that knows no other node is a new
+/// cluster.
+bool would_create_cluster(const machine& host) {
+  return !host.joined && host.file.nodes.size() == 1 && host.file.has_auto_init();
 }
 
 duration watch_period_of(const cluster_config& config) {
@@ -123,7 +124,7 @@ void deployment::add_checks() {
                : std::nullopt;
   });
   world_.set_disk_loss_guard([this](const std::string& name) {
-    if (!knows_peers(machines.at(name)) || !try_lose_disk(name)) return false;
+    if (!try_swap_disk(name)) return false;
     if (damage.hidden_rollbacks.contains({name, world_.now()})) {
       excuses_.add_hidden_rollback(name, damage.hidden_rollbacks.at({name, world_.now()}));
       damage.has_lost_commits = damage.has_hidden_rollback = true;
@@ -261,7 +262,17 @@ view_ptr deployment::view_of_a_peer(const node_context& node) {
   return nullptr;
 }
 
+void deployment::check_cluster_ids() {
+  std::set<cluster_id> ids;
+  for (const auto& each : machines)
+    if (const auto& node = world_.node(each.first).context(); node && !node->view()->is_provisional)
+      ids.insert(node->identity->id());
+  ids.erase(cluster_id{});
+  if (ids.size() > 1) world_.fail("the nodes have created two clusters");
+}
+
 void deployment::supervise() {
+  check_cluster_ids();
   for (const auto& name : members()) {
     auto& node = world_.node(name);
     if (!node.running() && !node.stopping() && !node.exit_message().empty() &&
@@ -348,6 +359,7 @@ void deployment::check_recovered(sim::node& node) {
 /// Returns true if each majority of each group has the records on a further node.
 bool deployment::survives_loss_of(const std::string& name) {
   const auto current = view();
+  if (current->is_provisional) return true;  // No node has any data yet.
   const auto lost = node_id_of(name);
   const auto survives = [&](const std::vector<node_id>& voters) {
     const auto without_records = std::ranges::count_if(voters, [&](node_id each) {
@@ -359,18 +371,6 @@ bool deployment::survives_loss_of(const std::string& name) {
   for (const auto& [group, placement] : current->placements)
     for (const auto& row : placement.partitions)
       if (row.involves(lost) && !(survives(row.replicas) && survives(row.previous))) return false;
-  // If the files grew before the first view, a group has fewer voters than its assignment for a
-  // while (raft::rules::differs_from_assignment()).
-  // Only its own replicas know that for certain.
-  auto& node = world_.node(name);
-  if (!node.running() && damage.has_grown_files) return false;
-  if (node.running())
-    for (const auto* replica : node.context()->inspector->replicas()) {
-      const auto state = replica->view();
-      const auto voters = state.members.first(state.voters);
-      if (std::ranges::count(voters, lost) > 0 && !survives({voters.begin(), voters.end()}))
-        return false;
-    }
   // /readyz does not wait for a service that only some nodes run.
   const bool is_upgrading = std::ranges::any_of(machines, [&](const auto& each) {
     return each.second.file.shared.contains("service.counter") !=
@@ -386,8 +386,7 @@ bool deployment::survives_loss_of(const std::string& name) {
         });
   };
   const auto* added = current->find_assignment("counter", 0);
-  return !current->is_provisional && !is_upgrading &&
-         (added == nullptr || std::ranges::all_of(added->replicas, has_begun));
+  return !is_upgrading && (added == nullptr || std::ranges::all_of(added->replicas, has_begun));
 }
 
 bool deployment::try_spend_disk(const std::string& name, duration length) {
@@ -409,9 +408,14 @@ bool deployment::try_lose_disk(const std::string& name, duration length) {
   return true;
 }
 
+bool deployment::try_swap_disk(const std::string& name) {
+  return (view()->is_provisional || !would_create_cluster(machines.at(name))) &&
+         try_lose_disk(name);
+}
+
 void deployment::try_damage_file(const std::string& name, duration length,
                                  sim::random_stream& random) {
-  if (!knows_peers(machines.at(name)) || !try_spend_disk(name, length)) return;
+  if (would_create_cluster(machines.at(name)) || !try_spend_disk(name, length)) return;
   for (auto count = one_of<int>(random, {1, 1, 3, 6}); count > 0; --count) {
     const auto damaged = sim::damage_random_file(world_.node(name).disk(), random);
     if (!damaged) return;

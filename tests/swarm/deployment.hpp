@@ -36,9 +36,8 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
-  bool has_grown_files = false;  ///< True once an operator has added nodes to the files.
-  bool forgets_keys = false;     ///< See scenario::forgets_keys.
-  bool expires_keys = false;     ///< See scenario::expires_keys.
+  bool forgets_keys = false;  ///< See scenario::forgets_keys.
+  bool expires_keys = false;  ///< See scenario::expires_keys.
   /// The nodes that have had a fault of their disk, which may crash an actor.
   std::set<std::string> failing_disks;
   /// By node: the files that were damaged, and those of them that no start has read yet.
@@ -97,6 +96,8 @@ class deployment {
   /// Damages random files of `name` if that node may lose its disk. The damage counts as unnoticed
   /// until the node's next start, which must come within `length`.
   void try_damage_file(const std::string& name, duration length, sim::random_stream& random);
+  /// Like try_lose_disk(), for a node that then starts on another directory with the same command.
+  bool try_swap_disk(const std::string& name);
   /// Starts `name` on an empty directory, as the operator does with a node that refuses its files.
   void reset(const std::string& name);
   /// Lets `length` pass at almost no cost, by pausing all nodes. To a node, that differs from an
@@ -151,6 +152,7 @@ class deployment {
   void record_losses_at_start(sim::node& host);
   void record_reported_gaps();
   duration sync_interval_of(const std::string& service) const;
+  void check_cluster_ids();
   void check_recovered(sim::node& node);
 
   actor_ledger foreign_actors_;  ///< Records nothing.

@@ -108,6 +108,16 @@ TEST(Findings, NodesThatAFileGainsBeforeTheFirstViewBecomeMembers) {
   }
 }
 
+TEST(Findings, InitIsRepeatedAndInterruptedWhileDisksAreLost) {
+  for (const auto* nodes : {"a", "abc"}) {
+    auto plan = plan_for(nodes, {{"cluster", {{"auto_init", "false"}}}, {"service.kv", {}}});
+    plan.work = {"kv_tallies"};
+    plan.starts_early = true;
+    plan.commands = {{50ms, "init", 0}, {100ms, "init", 100}, {2s, "init", 200}};
+    expect_no_finding(plan, 5);
+  }
+}
+
 TEST(Findings, FilesThatDifferInANodesPlacementStartOneMetadataGroup) {
   for (const auto* nodes : {"ab", "abcde"})
     for (const auto& [key, value] :

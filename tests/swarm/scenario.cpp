@@ -108,6 +108,23 @@ void draw_commands(scenario& plan, choices& draw) {
   std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
 }
 
+/// Adds the commands that create the cluster, or that grow it and then leave out a volume, because
+/// few of the drawn commands come in that order.
+void draw_creation(scenario& plan, choices& draw) {
+  auto random = draw.stream("creation");
+  const auto add = [&](const std::string& name, duration from, duration until) {
+    plan.commands.push_back({random.between(from, until), name, random.next()});
+  };
+  if (plan.starts_early && (!plan.file.has_auto_init() || draw.on("early_init")))
+    for (auto count = random.between(1, 3); count > 0; --count)
+      add("init", 0s, plan.length / (1 << random.between(2, 8)));
+  if (draw.on("missing_volume", plan.file.nodes.size() == 1 ? 0.3 : 0.08)) {
+    for (auto count = plan.file.nodes.size(); count < 3; ++count) add("join", 0s, plan.length / 4);
+    add("empty_boot", plan.length / 4, plan.length / 2);
+  }
+  std::ranges::stable_sort(plan.commands, {}, &planned_command::at);
+}
+
 /// Adds a backup while work is waiting, because few of the drawn commands are backups.
 void draw_multiplication(scenario& plan, const cluster_config& config, choices& draw) {
   constexpr std::uint32_t multiplied_partitions_max = 24;
@@ -207,6 +224,7 @@ scenario draw_scenario(choices& draw) {
   plan.heals_majority_first = draw.on("majority_first", plan.absence ? 0.3 : 1);
   plan.has_restless_clocks = draw.on("restless_clocks");
   if (draw.on("commands", 0.65)) draw_commands(plan, draw);
+  draw_creation(plan, draw);
   if (draw.on("more_partitions", 0.15)) draw_multiplication(plan, config, draw);
   plan.backups_freeze = draw.on("freeze", 0.6);
   return plan;

@@ -318,23 +318,6 @@ class trial {
            });
   }
 
-  /// Returns true if `next` would replace a data directory whose copy is restored later, or restore
-  /// a copy of a directory that is replaced before. The abandoned directory would then return,
-  /// which docs/patterns/conflicts.md forbids with several writers.
-  bool brings_directory_back(const fault& next) {
-    using enum fault_kind;
-    const bool is_restore = next.kind == restore_backup || next.kind == disk_rollback;
-    if (!is_restore && next.kind != replace && next.kind != fault_kind::clone) return false;
-    auto& restores_at = restores_at_[next.nodes.back()];
-    if (world().now() < restores_at)
-      return std::ranges::any_of(cluster_.config().services, [](const service_config& each) {
-        return each.replication == replication_pattern::leader_leader ||
-               each.replication == replication_pattern::leaderless;
-      });
-    if (is_restore) restores_at = world().now() + next.lasts;
-    return false;
-  }
-
   void inject(fault next) {
     sim::random_stream random{static_cast<std::uint64_t>(std::exchange(next.at, {}).count())};
     for (auto& each : next.nodes) each = resolve(each, random);
@@ -342,7 +325,11 @@ class trial {
     // directory.
     if (next.kind == fault_kind::clone && (is_witness(next.nodes[0]) || is_witness(next.nodes[1])))
       next = {{}, next.lasts, fault_kind::replace, {next.nodes[1]}};
-    if (brings_directory_back(next)) return;
+    // A copy of a cluster's only node is a complete cluster, and cannot know that others have
+    // joined.
+    if ((next.kind == fault_kind::restore_backup || next.kind == fault_kind::disk_rollback) &&
+        cluster_.members().size() == 1)
+      return;
     // A log that cannot be read counts as lost.
     if (next.kind == fault_kind::fail_reads || next.kind == fault_kind::flip_bits) {
       next.nodes.resize(1);
@@ -497,7 +484,8 @@ class trial {
     restored_->damage.has_lost_commits = restored_->damage.has_gaps_in_backup =
         !cluster_.keeps_commits("shop") || !cluster_.keeps_commits("depot");
     require_soon(
-        *restored_, "start", [&] { return find_unready_node(*restored_); }, timeout_of(cluster_));
+        *restored_, "start", [&] { return admin.create_cluster() + find_unready_node(*restored_); },
+        timeout_of(cluster_));
     if (plan_.absence) restored_->pass_time(plan_.absence->length);
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());
@@ -537,7 +525,6 @@ class trial {
   cluster_operator admin_;
   actor_trial actors_;
   std::optional<deployment> restored_;
-  std::map<std::string, duration> restores_at_;  ///< By node: when a copy replaces its disk.
 };
 
 }  // namespace

@@ -16,7 +16,11 @@ replicas: 3
 # The number of pods that start the cluster. The other pods join. The number cannot change after the installation.
 founders: 3
 
-# Further keys of [cluster]. Set `existing: true` once the cluster holds important data.
+init:
+  # With true, the installation runs the command `init` in a Job. With false, the pods wait until you run it, or use their old volumes.
+  enabled: true
+
+# Further keys of [cluster].
 cluster:
   profile: lan
 # Further keys of every [[node]], such as memory_max.
@@ -45,7 +49,7 @@ tls:
 users:
   # A Secret with the key users.toml: the users of a new cluster. With TLS, set either this value or cluster.anonymous.
   secretName: ""
-  # A Secret with the key `secret`: the secret of a user with the role operate. An upgrade needs it to apply the settings.
+  # A Secret with the key `secret`: the secret of a user with the role operate. It creates the cluster, and applies the settings.
   operatorSecretName: ""
 
 service:
@@ -72,7 +76,7 @@ resources:
   limits:
     memory: 1Gi
 
-# For the pod that applies the settings before an upgrade.
+# For the pods that create the cluster, and that apply the settings before an upgrade.
 hookResources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 256Mi}

@@ -70,12 +70,17 @@ class Release:
         self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replica=5", "replica")
         self._expect_error(f"helm template kv.1 {CHART} --set cluster.anonymous=read", "release name")
         self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read --set replicas=1", "founders")
+        self._expect_error(f"helm template kv {CHART} --set cluster.anonymous=read", "nobody could create the cluster")
+        for options, has_job in (("", True), ("--is-upgrade", False), ("--set init.enabled=false", False)):
+            expect(("kind: Job" in self._shell(f"helm template kv {CHART} --set tls.enabled=false {options}")) == has_job,
+                   f"with the options '{options}', the chart must {'' if has_job else 'not '}run init")
 
     def check_installation(self):
         step("installing the release kv, with TLS and users")
         self._shell(manual("install"))
         self._shell(manual("certificates"))
         self._wait_for_ready_pods(3)
+        self._shell("kubectl -n shop wait --for=condition=complete --timeout=180s job/kv-init")
         self._client = Client(self._kubelet, self._workstation)
         run("unshare", "--mount", "sh", "-ec", f"mount --bind '{self._kubelet.hosts}' /etc/hosts\n{manual('client')}",
             cwd=self._workstation)
@@ -124,7 +129,7 @@ class Release:
         step("upgrading the release under load")
         old_pods = [self._kubelet.pod(pod) for pod in PODS]
         ready_min = self._expect_lossless("counter", lambda: self._change(manual("upgrade"), 3))
-        expect("existing = true" in self._exec(manual("exec").replace("kv status", "kv settings show")), "the hook has not applied the settings")
+        expect("shop.example.com" in self._exec(manual("exec").replace("kv status", "kv settings show")), "the hook has not applied the settings")
         expect(ready_min == 2, f"the number of ready pods fell to {ready_min}")
         for pod in old_pods:
             expect(pod.exit_codes == [0], f"{pod.name} must stop once and cleanly, but has the exit codes {pod.exit_codes}")
@@ -190,9 +195,20 @@ class Release:
         step("uninstalling the release, and installing the release again")
         self._shell("helm uninstall kv -n shop")
         wait_until("the pods are gone", lambda: not self._api.get("/api/v1/pods")["items"])
-        self._shell(f"helm install kv {CHART} -n shop --set users.secretName=kv-users,users.operatorSecretName=kv-operator")
+        self._shell(f"helm install kv {CHART} -n shop --wait --set users.secretName=kv-users,users.operatorSecretName=kv-operator")
         self._wait_for_ready_pods(3)
         expect(self._client.read("greeting") == "hello", "a write is missing after the reinstallation")
+
+    def check_lost_volumes(self):
+        step("losing all volumes, and creating a new cluster by hand")
+        self._shell("kubectl -n shop wait --for=condition=complete --timeout=180s job/kv-init")
+        old_pods = [self._kubelet.pod(pod) for pod in PODS]
+        self._shell("kubectl -n shop delete " + " ".join(f"pvc/data-{pod} pod/{pod}" for pod in PODS))
+        wait_until("the new pods wait", lambda: all((pod := self._kubelet.pod(name)) not in old_pods and pod.log.exists()
+                                                    and "run the command init" in pod.log.read_text() for name in PODS))
+        expect(not self._kubelet.endpoints.get("kv"), "a pod without data is ready")
+        expect("has been created" in self._exec(manual("exec").replace("kv status", "kv init")), "init has found a cluster")
+        self._wait_for_ready_pods(3)
 
     def check_other_program(self):
         step("installing the starter with the same chart")
@@ -217,4 +233,5 @@ def check_chart(images, network, work):
     release.check_disruptions()
     release.check_wrong_upgrades()
     release.check_reinstallation()
+    release.check_lost_volumes()
     release.check_other_program()

@@ -7,7 +7,7 @@ import ssl
 
 from support import Network, expect, run, start, wait_until
 
-CONTROLLERS = "statefulset,endpointslice,disruption,serviceaccount,garbagecollector,pvc-protection"
+CONTROLLERS = "statefulset,job,endpointslice,disruption,serviceaccount,garbagecollector,pvc-protection"
 
 # Accepts any certificate, as the kubelet's probes do.
 UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -145,7 +145,10 @@ class Cluster:
         for machine in machines:
             shutil.copytree(workstation, machine.root / "root", dirs_exist_ok=True)
             machine.run(manual("each machine"))  # The first node must report its start without a majority.
-        wait_until("the cluster has a leader", lambda: attempt("sh", "-ec", manual("status"), cwd=workstation)[0] == 0)
+        code, output = attempt("sh", "-ec", manual("init").replace("kv init --config kv.toml", ""), cwd=workstation)
+        expect(code == 1 and "init" in output, f"the nodes must wait for `kv init`:\n{output}")
+        run("sh", "-ec", manual("init").replace("kv status --config kv.toml", ""), cwd=workstation)
+        wait_until("the cluster has a leader", lambda: attempt("sh", "-ec", manual("init"), cwd=workstation)[0] == 0)
 
     def call(self, node, *arguments):
         """Repeats an idempotent command at one node until the command succeeds, and returns the reply."""

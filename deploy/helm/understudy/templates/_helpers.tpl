@@ -84,6 +84,65 @@ fi
 exec "$0" run --node "$POD_NAME" "$@"
 {{- end }}
 
+{{/* The spec of a pod that runs a command as the operator. Takes the list (root context, container name, shell script).
+The script finds the program in $0, and the configuration in $SETTINGS. */}}
+{{- define "understudy.command" -}}
+{{- $root := first . }}
+{{- $name := index . 1 }}
+{{- $script := last . }}
+{{- with $root -}}
+restartPolicy: Never
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with get $root.Values $key }}
+{{ $key }}: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+containers:
+  - name: {{ $name }}
+    image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+    imagePullPolicy: {{ .Values.image.pullPolicy }}
+    command: [sh, -c, {{ $script | quote }}]
+    args: [{{ .Values.program | quote }}]
+    env:
+      - name: SETTINGS
+        value: | {{- include "understudy.config" . | nindent 10 }}
+      {{- if .Values.tls.enabled }}
+      - {name: UNDERSTUDY_TLS, value: /etc/understudy/tls}
+      {{- end }}
+      {{- if .Values.users.operatorSecretName }}
+      - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/operator/secret}
+      {{- end }}
+      {{- with .Values.env }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+    resources: {{- toYaml .Values.hookResources | nindent 6 }}
+    securityContext: {{- toYaml .Values.securityContext | nindent 6 }}
+    volumeMounts:
+      {{- if .Values.tls.enabled }}
+      - {name: tls, mountPath: /etc/understudy/tls, readOnly: true}
+      {{- end }}
+      {{- if .Values.users.operatorSecretName }}
+      - {name: operator, mountPath: /etc/understudy/operator, readOnly: true}
+      {{- end }}
+volumes:
+  {{- if .Values.tls.enabled }}
+  - name: tls
+    secret:
+      secretName: {{ .Release.Name }}-0-tls
+      items: [{key: ca.crt, path: ca.crt}]
+  {{- end }}
+  {{- with .Values.users.operatorSecretName }}
+  - name: operator
+    secret:
+      secretName: {{ . }}
+      defaultMode: 0440
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Rejects values with which the nodes would not start, or would endanger the data. */}}
 {{- define "understudy.validate" -}}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" .Release.Name) }}
@@ -100,6 +159,9 @@ exec "$0" run --node "$POD_NAME" "$@"
 {{- end }}
 {{- if and .Values.tls.enabled (gt (int .Values.replicas) (int .Values.tls.replicasMax)) }}
 {{- fail "replicas cannot be greater than tls.replicasMax: first raise only tls.replicasMax, which restarts the pods" }}
+{{- end }}
+{{- if and .Release.IsInstall .Values.init.enabled (not .Values.users.secretName) .Values.cluster.anonymous (ne (toString .Values.cluster.anonymous) "operate") }}
+{{- fail "nobody could create the cluster: set users.secretName and users.operatorSecretName, or cluster.anonymous=operate" }}
 {{- end }}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace .Release.Name }}
 {{- $founders := dig "data" "founders" (toString $.Values.founders) . }}

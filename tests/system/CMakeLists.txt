@@ -69,6 +69,8 @@ understudy_test_run(repair_commands LABEL cluster COST 45
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_damage LABEL cluster COST 20
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/damage_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
+understudy_test_run(repair_creation LABEL cluster COST 15
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/creation_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_lost_log LABEL cluster COST 15
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/lost_log_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_procedures LABEL cluster COST 15

@@ -483,7 +483,7 @@ TEST_F(LeaderlessProcesses, LocalReadsProvideReadYourWritesAcrossNodes) {
   }
 }
 
-// `existing = true` prevents a bootstrap from empty directories, but must accept restored backups.
+// Restored backups need no `init`.
 TEST_F(LeaderlessProcesses, StartsAfterAllDisksAreRestoredFromBackups) {
   start_all();
   ASSERT_EQ(run("a", {"SET", "x", "1"}), "OK");
@@ -497,7 +497,7 @@ TEST_F(LeaderlessProcesses, StartsAfterAllDisksAreRestoredFromBackups) {
   std::string text;
   std::getline(std::ifstream{cluster_.config_file()}, text, '\0');
   const std::string section = "[cluster]\n";
-  text.insert(text.find(section) + section.size(), "existing = true\n");
+  text.insert(text.find(section) + section.size(), "auto_init = false\n");
   std::ofstream{cluster_.config_file()} << text;
   start_all();
   EXPECT_EQ(run("b", {"GET", "x"}), "1");

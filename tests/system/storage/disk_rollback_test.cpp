@@ -104,33 +104,6 @@ TEST_F(OlderDirectory, OnAMajorityDoesNotDestroyTheLastCopyOfAWrite) {
   EXPECT_NE(losses.output.find("key-40"), std::string::npos) << losses.output;
 }
 
-// Only the operator can distinguish a new cluster from a cluster whose volumes are all missing.
-// With `existing = true`, the nodes report the missing data and do not bootstrap.
-TEST_F(OlderDirectory, MissingOnAllNodesPreventsBootstrapIfDataIsExpected) {
-  const auto set_existing = [this](bool existing) {
-    std::ifstream from{cluster_.config_file()};
-    std::string text{std::istreambuf_iterator<char>{from}, {}};
-    const std::string line = "existing = true\n";
-    const std::string table = "[cluster]\n";
-    if (existing)
-      text.insert(text.find(table) + table.size(), line);
-    else
-      text.erase(text.find(line), line.size());
-    std::ofstream{cluster_.config_file()} << text;
-  };
-  set_existing(true);
-  cluster_.start_all();
-  for (const auto& node : cluster_.nodes())
-    EXPECT_TRUE(wait_for_log(node, "no node has any data of kv")) << cluster_.output(node);
-  EXPECT_EQ(cluster_.wait_for_leader(1s), "");
-  kill_all();
-  set_existing(false);
-  cluster_.start_all();
-  leader();
-  EXPECT_TRUE(has_logged("a", "kv begins empty") || has_logged("b", "kv begins empty") ||
-              has_logged("c", "kv begins empty"));
-}
-
 /// The parameter is the path to delete: the data directory of node a, or a subdirectory.
 class DeletedDirectory : public OlderDirectory, public testing::WithParamInterface<const char*> {};
 

@@ -2,7 +2,7 @@
 """Applies one lasting fault to three real nodes under each replication, while clients write through every node.
 
 In each cell of that table, the first finding must name the faulty node, disk or link. If all nodes are still ready under the
-fault of a node or a disk, each of them is stopped in turn, and the other two must keep serving. A bad link must leave all nodes
+fault of a node or a disk, each of them is stopped in turn, and the other two must keep serving. One bad link must leave all nodes
 ready, because the third node connects the other two.
 
 Needs root, and runs in namespaces of its own. `make test` runs the cells of SAMPLE, and `make soak` all. UNDERSTUDY_CELLS selects
@@ -25,10 +25,11 @@ import time
 import traceback
 
 sys.dont_write_bytecode = True
-from harness import LIMIT_S, SMALL_LOG, OperatedCluster, enter_private_namespaces, fill_disk, mount_disks
+from harness import KEYS_PER_MIB, LIMIT_S, SMALL_LOG, OperatedCluster, enter_private_namespaces, fill_disk, mount_disks
 
-PATTERNS = "leader-follower", "leader-leader", "leaderless"
-SAMPLE = "leader-follower/hanging-disk|leader-leader/cut-link|leaderless/full-disk"
+# In "follower", node a leads all partitions. In "leader-follower", each node leads some.
+PATTERNS = "follower", "leader-follower", "leader-leader", "leaderless"
+SAMPLE = "^follower/hanging-disk|leader-leader/cut-link|leaderless/full-disk"
 KEYS = range(24)  # Reach all partitions.
 STEADY_S = 6  # Exceeds the request timeout, so that the status has seen the outcomes of the writes.
 
@@ -37,7 +38,9 @@ class FaultyCluster(OperatedCluster):
     """The node c has the faults of nodes and disks, and the link between a and c those of links."""
 
     def __init__(self, pattern):
-        super().__init__(f'replication = "{pattern}"\n{SMALL_LOG}')
+        self.has_one_leader = pattern == "follower"
+        super().__init__(SMALL_LOG if self.has_one_leader else f'replication = "{pattern}"\n{SMALL_LOG}',
+                         node_settings={"a": "priority = 10"} if self.has_one_leader else None)
         self.firewall = f"ip causes{self.link_ports['a']}"
 
     def set_up(self):
@@ -48,6 +51,8 @@ class FaultyCluster(OperatedCluster):
         self.cleanups.callback(subprocess.call, ["nft", f"delete table {self.firewall}"])
         self.start("abc")
         self.wait_until_ready()
+        if self.has_one_leader:
+            self.wait_until("the leaders on a", lambda: all(each["name"] == "a" or not each["leaders"] for each in self.node_list()["nodes"]))
         self.wait_until_healthy("b")
 
     def start(self, nodes):
@@ -56,6 +61,11 @@ class FaultyCluster(OperatedCluster):
                        "UNDERSTUDY_FAILING_BELOW": str(self.directory / node),
                        "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
             super().start(node, group=self.link_ports[node], env={**os.environ, **(preload if node == "c" else {})})
+
+    def exhaust_disk(self):
+        """Fills the disk, and then the segments that the logs have allocated in advance."""
+        fill_disk(self, "c")
+        self.write(range(100, 100 + 12 * KEYS_PER_MIB))
 
     def break_syncs(self, fault):
         (rules := self.directory / "faults.new").write_text(f"sync {fault} /\n")
@@ -94,25 +104,26 @@ class FaultyCluster(OperatedCluster):
             has_ended.set()
 
 
-# `ends` are the nodes that the first finding may list, and `ready` the nodes that must be ready.
-Fault = collections.namedtuple("Fault", "apply code ends ready")
+# The first finding must name exactly the nodes that the regular expression `named` matches. The nodes `ready` must be ready.
+Fault = collections.namedtuple("Fault", "apply code named ready")
 FAULTS = {
     "dead-node": Fault(lambda cluster: cluster.kill("c"), "node_unreachable", "c", "ab"),
     "paused-node": Fault(lambda cluster: cluster.processes["c"].send_signal(signal.SIGSTOP), "node_unreachable", "c", "ab"),
-    "full-disk": Fault(lambda cluster: fill_disk(cluster, "c"), "disk_full", "c", "ab"),
+    "full-disk": Fault(FaultyCluster.exhaust_disk, "disk_full", "c", "ab"),
     "slow-disk": Fault(lambda cluster: cluster.break_syncs("slow"), "disk_slow", "c", "abc"),
     "hanging-disk": Fault(lambda cluster: cluster.break_syncs("hang"), "disk_stalled", "c", "ab"),
     "cut-link": Fault(lambda cluster: cluster.drop_packets("ac", "ca"), "link_cut", "ac", "abc"),
     "one-way-link": Fault(lambda cluster: cluster.drop_packets("ac"), "link_cut", "ac", "abc"),
     "lossy-link": Fault(lambda cluster: cluster.drop_packets("ac", "ca", percent=20), "link_lossy|link_cut", "ac", "abc"),
+    "lossy-links": Fault(lambda cluster: cluster.drop_packets("ac", "ca", "bc", "cb", percent=20), "link_lossy|link_cut", "(a|b|ab)c", "ab"),
 }
 
 
 def names_cause(findings, fault):
     first = findings[0]
     assert not [each for each in findings if each["code"].startswith("profile_")], f"the profile is blamed: {findings}"
-    return (re.fullmatch(fault.code, first["code"]) and first["nodes"] and set(first["nodes"]) <= set(fault.ends)
-            and set(fault.ends) == set(re.findall(r"\b[bc]\b|\ba\b(?! sync)", first["reason"])))
+    named = set(re.findall(r"\b[abc]\b(?! sync)", first["reason"]))
+    return re.fullmatch(fault.code, first["code"]) and re.fullmatch(fault.named, "".join(sorted(named))) and named & set(first["nodes"])
 
 
 def await_steady_status(cluster, fault):
@@ -156,7 +167,7 @@ def check_cell(cluster, fault):
         cluster.wait_until("the same from the command", lambda: names_cause(
             json.loads(cluster.command("status --json", code=None))["findings"], fault))
     expect_writes(cluster, fault.ready)
-    if were_all_ready and len(fault.ends) == 1:
+    if were_all_ready and fault.named == "c":
         restart_each_node(cluster)
     return summary
 

@@ -1,6 +1,8 @@
 #include "actors/node/data_directory_monitor.hpp"
 
+#include "actors/replica/condition.hpp"
 #include "actors/status/admin_actor.hpp"
+#include "actors/status/cluster_health.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/mutants.hpp"
@@ -14,7 +16,6 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -61,10 +62,9 @@ last_copies find_last_copies(disk& storage, const std::vector<std::string>& dire
 /// volumes return, and the cluster would refuse the only directories that form a majority.
 bool has_replaced_old_directory(const node_snapshot& status) {
   const auto is_waiting = [](const frame& replica) {
-    using enum message::Role;
-    constexpr std::array waiting{OPENING, BOOTSTRAP, RECOVERING, CATCHING_UP, DAMAGED, FROZEN};
     opened_frame opened{replica};
-    return std::ranges::count(waiting, opened.body<message::ServiceStatus>().getRole()) > 0;
+    const auto vote = read_condition(opened.body<message::ServiceStatus>()).vote;
+    return vote != vote_state::CURRENT && vote != vote_state::BEHIND;
   };
   const auto* own = status.cluster->find(status.node);
   if (own == nullptr) return false;
@@ -74,7 +74,7 @@ bool has_replaced_old_directory(const node_snapshot& status) {
     if (group.kind == group_kind::lease || std::ranges::count(own->missing_groups, name) > 0)
       continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i)
-      if (group.partitions[i].has_replica(status.node) &&
+      if (is_settled_replica(group.partitions[i], status.node) &&
           (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))))
         return mutant(bug::directory_named_while_empty);
   }

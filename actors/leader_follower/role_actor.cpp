@@ -410,13 +410,16 @@ replica_facts role_base::collect_facts() const {
       .membership = current_membership(),
       .is_retiring = rules::is_retiring(assigned, node().id) || is_retired(),
       .has_lost_data = !store_->recovery.counts_for_quorum(),
-      .is_only_copy_lost = role_ != role::bootstrap && !store_->recovery.counts_for_quorum() &&
-                           !store_->recovery.can_vote() && assigned.involved_nodes().size() == 1,
       .is_caught_up = store_->catch_up.is_caught_up(),
       .is_disk_full = store_->log->is_full(),
       .marker = marker_cause(store_->state->get(restore_marker_key)),
       .quorum_problem = has_stuck_leader ? condition_cause::CANNOT_COMMIT : condition_cause::NONE};
   if (leader_.is_none()) facts.leaderless_for = now() - store_->leaderless_since.value_or(now());
+  // An empty replica without peers creates its group at once, unless the group has existed.
+  facts.is_only_copy_lost =
+      assigned.involved_nodes().size() == 1 &&
+      (role_ == role::bootstrap ? facts.leaderless_for >= election_grace(node().timing)
+                                : facts.has_lost_data && !store_->recovery.can_vote());
   return facts;
 }
 

@@ -20,7 +20,7 @@ struct replica_facts {
   node_id node = {};
   replica_phase phase = replica_phase::opening;
   replica_role role = replica_role::replica;
-  bool is_sole_replica = false;
+  bool is_only_copy_lost = false;
   bool is_caught_up = false;
   /// True if the disk is full, while enough other replicas have room to go on without this one.
   bool is_left_behind = false;
@@ -43,8 +43,7 @@ inline replica_condition condition_of(const replica_facts& replica) {
     return replica_condition{service, vote, why, routing.read_quorum, routing.write_quorum};
   };
   if (replica.marker != cause::NONE) return make(service_state::REFUSES, replica.marker);
-  if (replica.phase == replica_phase::damaged && replica.is_sole_replica)
-    return make(service_state::REFUSES, cause::ONLY_COPY_LOST);
+  if (replica.is_only_copy_lost) return make(service_state::REFUSES, cause::ONLY_COPY_LOST);
   if (routing.lacks_quorum) return make(service_state::REFUSES, cause::NO_QUORUM);
   const auto why = vote == vote_state::UNKNOWN                               ? cause::OPENING
                    : vote == vote_state::CURRENT || vote == vote_state::NONE ? cause::NONE

@@ -2,6 +2,7 @@
 
 #include "actors/health/speed_rules.hpp"
 #include "actors/multi_writer/reporting.hpp"
+#include "actors/replica/leader_tracker.hpp"
 #include "actors/replica/replica_position.hpp"
 #include "actors/replica/scheduling/progress_watch.hpp"
 #include "runtime/mutants.hpp"
@@ -491,9 +492,13 @@ void replica_core::run_export_step(const export_snapshot& request) {
 // -- Status and shutdown
 
 replica_facts replica_core::collect_facts(const routing_facts& routing) const {
+  // An empty replica without peers begins at once, unless the partition has had data.
+  const bool stays_empty = open_ && !open_->data->log().is_initialized() &&
+                           time_in_phase() >= election_grace(self_.node().timing);
   replica_facts facts{.node = self_.node().id,
                       .phase = is_merging() ? replica_phase::catching_up : phase_,
-                      .is_sole_replica = group_.assignment.involved_nodes().size() == 1,
+                      .is_only_copy_lost = (phase_ == replica_phase::damaged || stays_empty) &&
+                                           group_.assignment.involved_nodes().size() == 1,
                       .is_caught_up = catch_up_.is_caught_up(),
                       .routing = routing};
   if (!open_) return facts;

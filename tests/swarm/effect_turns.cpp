@@ -42,7 +42,7 @@ class turn_drill {
     cluster_.world().run_for(timeouts.request_timeout / 20);
     for (unsigned sender = 0; sender < senders_; ++sender)
       if (const auto call = haul(sender, 0).wait();
-          call.rejected() && call.error_message().find("for their turn") != std::string::npos)
+          call.rejected() && call.state()->result().reason == message::Reason::OVERLOADED)
         return "nothing is pending, but " + call.error_message();
     return {};
   }

@@ -361,6 +361,16 @@ TEST_P(Truth, AHangingDiskAndACutLinkComeBeforeTheOutageThatTheyCause) {
   EXPECT_EQ(run.console.health().recover_command, "");
 }
 
+TEST_P(Truth, TheLossOfTheOnlyReplicaIsNoReasonToWait) {
+  if (GetParam() == replication_pattern::leader_leader) return;  // Every node has a replica.
+  auto options = options_for(GetParam(), 3, 1);
+  options.replicas = 1;
+  operated_cluster run{options};
+  run.node(run.operations.view()->find(run.row().replicas.front())->name).restart_empty();
+  run.world.run_for(20s);
+  EXPECT_EQ(run.console.verdict().code, finding_code::only_copy_lost) << run.console.status();
+}
+
 TEST_P(Truth, BusyPeersLeaveNoPartitionUnserved) {
   operated_cluster run{options_for(GetParam(), 3, 1)};
   for (const auto* name : {"b", "c"}) run.node(name).stall();

@@ -80,18 +80,24 @@ finding outage_finding(const cluster_health& health, const shared_outage& all) {
 }
 
 void add_outages(const cluster_health& health, findings& found) {
-  std::map<finding_code, shared_outage> outages;
+  using outage_kind = std::tuple<finding_code, std::size_t, std::size_t>;
+  std::map<outage_kind, shared_outage> outages;
   for (const auto& [service, partitions] : health.services) {
     if (service->has_holder()) continue;
-    std::map<finding_code, std::size_t> counts;
+    std::map<outage_kind, std::size_t> counts;
     for (const auto& each : partitions) {
       if (!each.outage) continue;
-      if (!outages.contains(each.outage->code)) outages.emplace(each.outage->code, outage_of(each));
-      outages.at(each.outage->code).add(each);
-      ++counts[each.outage->code];
+      // Only the sentence of no_quorum states the size of the quorum.
+      const auto kind = each.outage->code == finding_code::no_quorum
+                            ? outage_kind{each.outage->code, each.needed, each.voters}
+                            : outage_kind{each.outage->code, 0, 0};
+      if (!outages.contains(kind)) outages.emplace(kind, outage_of(each));
+      outages.at(kind).add(each);
+      ++counts[kind];
     }
-    for (const auto& [code, count] : counts) {
-      auto& all = outages.at(code);
+    for (const auto& [kind, count] : counts) {
+      auto& all = outages.at(kind);
+      const auto code = all.outage.code;
       // A backup or a restore marks the whole cluster, so the first service stands for all.
       const bool is_marker = code == finding_code::frozen || code == finding_code::restoring;
       if (is_marker && !all.subjects.empty()) continue;
@@ -102,7 +108,7 @@ void add_outages(const cluster_health& health, findings& found) {
       all.is_plural = all.subjects.size() > 1 || (!is_whole && count > 1);
     }
   }
-  for (const auto& [code, all] : outages) found.push_back(outage_finding(health, all));
+  for (const auto& [kind, all] : outages) found.push_back(outage_finding(health, all));
 }
 
 void add_metadata_outage(const cluster_health& health, findings& found) {
@@ -155,7 +161,7 @@ void add_failed_requests(const cluster_health& health, findings& found) {
   std::map<std::string, std::size_t> unserved_counts;
   std::map<std::pair<std::string, bool>, std::string> errors;
   for (const auto& node : health.nodes) {
-    reporters += node.status.has_value();
+    reporters += node.status && !has_notice(*node.status, finding_code::not_initialized);
     const auto failing = status_or_empty(node).getFailing();
     for (const auto each : failing) unserved_counts[each.getName()] += each.getUnserved();
     if (failing.size() == 0) continue;
@@ -231,7 +237,7 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
 
 // -- Nodes and links
 
-void add_absent_nodes(const cluster_health& health, findings& found) {
+void add_absent_nodes(const cluster_health& health, bool has_cluster, findings& found) {
   const auto members_with = [&](node_presence presence) {
     return names_where(health, [&](std::size_t i) {
       return health.nodes[i].is_member && health.nodes[i].presence == presence;
@@ -251,7 +257,8 @@ void add_absent_nodes(const cluster_health& health, findings& found) {
         }))
       at_risk.push_back(service->name);
   }
-  const bool can_remove = health.metadata.replicas > 0 && !health.metadata.has_lost_majority();
+  const bool can_remove =
+      has_cluster && health.metadata.replicas > 0 && !health.metadata.has_lost_majority();
   const bool is_one = missing.size() == 1;
   found.push_back(
       {finding_code::node_unreachable,
@@ -479,7 +486,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
     add_resource_findings(node, found);
     if (node.is_member) add_link_findings(health, node, found);
   }
-  add_absent_nodes(health, found);
+  add_absent_nodes(health, has_cluster, found);
   if (has_cluster) {
     add_outages(health, found);
     for (const auto& each : health.services)

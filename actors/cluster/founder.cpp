@@ -123,8 +123,7 @@ class founder final : public node_actor {
       commands_.front().on_done(
           failure{errc::unreachable, "the cluster was not created: " + obstacle});
     if (commands_.empty()) return obstacle_.clear();
-    const auto left =
-        std::min<duration>(commands_.back().deadline - now(), node().timing.heartbeat_timeout);
+    const auto left = commands_.back().deadline - now();
     (void)send_frame<message::InitRequest>({node_id_of(names_.front()), key()}, {}, [&](auto out) {
       out.setMillis(static_cast<std::uint32_t>(left / std::chrono::milliseconds{1}));
     });
@@ -160,8 +159,9 @@ class founder final : public node_actor {
 
   void on_init_request(message::InitRequest::Reader request, from_type from) {
     const bool was_requested = is_requested();
-    requested_until_ =
-        std::max(requested_until_, now() + std::chrono::milliseconds{request.getMillis()});
+    const auto left =
+        std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
+    requested_until_ = std::max(requested_until_, now() + left);
     if (!was_requested && is_founding()) return poll();
     const auto obstacle = !is_waiting()      ? describe_member()
                           : is_coordinator() ? find_obstacle()

@@ -26,7 +26,7 @@ struct node_layout {
   std::string data_directory;  ///< The node's private directory, which does not exist yet.
 };
 
-struct node_program {
+struct node_command {
   std::string path;
   std::vector<std::string> args;  ///< The argument vector, including the program name.
 };
@@ -34,7 +34,7 @@ struct node_program {
 class node_processes {
  public:
   /// Writes the configuration of `nodes` into `directory`, and returns the program of each node.
-  using configure_function = std::function<std::vector<node_program>(
+  using configure_function = std::function<std::vector<node_command>(
       const std::string& directory, const std::vector<node_layout>& nodes)>;
 
   /// Calls `configure` once. `network` may be null.
@@ -78,7 +78,7 @@ class node_processes {
  private:
   struct node {
     node_layout layout;
-    node_program program;
+    node_command program;
     child_process child = {};
     std::string output_tail = {};
     bool paused = false;

@@ -68,7 +68,7 @@ std::optional<int> run_as_node(int argc, char** argv, const experiment& spec) {
   return std::nullopt;
 }
 
-std::vector<node_program> understudy_system::configure(const std::string& directory,
+std::vector<node_command> understudy_system::configure(const std::string& directory,
                                                        const std::vector<node_layout>& nodes) {
   if (!run_as_node_called)
     throw std::invalid_argument{
@@ -96,7 +96,7 @@ std::vector<node_program> understudy_system::configure(const std::string& direct
   const auto* mode = !combo_.is_stateful() ? stateless_node_arg
                      : track_writes_       ? tracked_node_arg
                                            : stateful_node_arg;
-  std::vector<node_program> programs;
+  std::vector<node_command> programs;
   for (const auto& each : nodes)
     programs.push_back({"/proc/self/exe",
                         {"compare", mode, "run", "--config", config_path, "--node", each.name,

@@ -24,7 +24,7 @@ class understudy_system {
       : combo_(combo), service_(service), track_writes_(track_writes) {}
 
   /// See node_processes::configure_function.
-  std::vector<node_program> configure(const std::string& directory,
+  std::vector<node_command> configure(const std::string& directory,
                                       const std::vector<node_layout>& nodes);
   tcp_request encode_request(std::size_t node, const tracked_request& request) const;
   node_reply decode_reply(const tcp_client::tcp_response& raw) const;

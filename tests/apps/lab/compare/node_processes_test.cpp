@@ -19,7 +19,7 @@ node_processes::configure_function script(const std::string& text) {
   return [text](const std::string&, const std::vector<node_layout>& nodes) {
     const auto& data = nodes.front().data_directory;
     std::filesystem::create_directory(data);
-    return std::vector<node_program>{{"/bin/sh", {"sh", "-c", "cd " + data + "; " + text}}};
+    return std::vector<node_command>{{"/bin/sh", {"sh", "-c", "cd " + data + "; " + text}}};
   };
 }
 

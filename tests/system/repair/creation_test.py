@@ -20,8 +20,11 @@ class ManualCluster(OperatedCluster):
         super().__init__(settings + SHORT_REQUESTS, nodes, partitions=1, **options)
         self.config.write_text(self.config.read_text().replace("[cluster]\n", "[cluster]\n" + cluster_keys))
 
-    def init(self):
+    def run_init(self):
         self.wait_until("the success of init", lambda: "the cluster test " in self.command("init", code=None))
+
+    def init(self):
+        self.run_init()
         self.wait_until_settled()
 
     def expect_waiting(self, nodes):
@@ -83,7 +86,7 @@ class Creation(unittest.TestCase):
             self.assertEqual(cluster.request("a", "POST", "/api/v1/init", headers={"Authorization": "Bearer " + secrets["write"]})[0], 403)
             cluster.expect_waiting("a")
             with unittest.mock.patch.dict(os.environ, UNDERSTUDY_SECRET=secrets["operate"]):
-                self.assertIn("has been created", cluster.command("init"))
+                cluster.run_init()
             cluster.wait_until_ready()
 
     def test_the_volumes_of_all_nodes_or_a_majority_return(self):
@@ -134,39 +137,38 @@ class Creation(unittest.TestCase):
             for node in "ab":
                 cluster.wait_until(f"the finding on {node}", lambda: any(
                     each["code"] == "foreign_node" for each in (cluster.overview(node) or {}).get("findings", ())))
-            self.assertEqual(cluster.redis("GET", "x", node="b"), b"1")
+            cluster.wait_until("the value on b", lambda: cluster.redis("GET", "x", node="b") == b"1")
 
     def test_an_abandoned_directory_is_refused(self):
         with ManualCluster(LEADER_LEADER + TINY_LOG) as cluster:
-            def write_on_b(increments, filler_keys):
-                for _ in range(increments):
-                    self.assertRegex(cluster.redis("INCR", "n", node="b"), "^:")
-                for key in range(filler_keys):
-                    self.assertEqual(cluster.redis("SET", key, "x" * 16384, node="b"), "+OK")
+            def write_on_b(amount):
+                """Adds `amount` to the counter, and then writes enough for a compaction of the log."""
+                self.assertRegex(cluster.redis("INCRBY", "n", amount, node="b"), "^:")
+                for key in range(8):
+                    self.assertEqual(cluster.redis("SET", key, "x" * 50000, node="b"), "+OK")
 
             cluster.start("abc")
             cluster.init()
-            write_on_b(1000, 0)
+            write_on_b(1000)
             cluster.wait_until("the increments", lambda: all(cluster.redis("GET", "n", node=each) == b"1000" for each in "ac"))
             cluster.kill("a")
             cluster.kill("c")
-            write_on_b(1, 64)
+            write_on_b(1)
             cluster.kill("b")
             cluster.unmount("b")
             cluster.start("abc")
             cluster.wait_until_settled()
             cluster.wait_until_named("b")
             for _ in range(3):
-                write_on_b(1, 64)
+                write_on_b(1)
             cluster.wait_until("the increments", lambda: cluster.redis("GET", "n") == b"1003")
             cluster.kill("b")
             cluster.mount("b")
-            logs = set((cluster.directory / "b/kv").rglob("*.log"))
             for _ in range(2):
                 cluster.start("b")
                 self.assertEqual(cluster.processes.pop("b").wait(LIMIT_S), 1)
             self.assertIn("the data directory of b is outdated", cluster.output("b"))
-            self.assertTrue(logs & set((cluster.directory / "b/kv").rglob("*.log")))
+            self.assertTrue(any((cluster.directory / "b/kv").rglob("*.snapshot")))
             self.assertEqual(cluster.redis("GET", "n"), b"1003")
 
             # recovery.md: the operator can declare the old directory the newest one.

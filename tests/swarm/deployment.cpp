@@ -240,6 +240,8 @@ result<cluster_config> deployment::configure(const node_context& node, const clu
     if (const auto written = store_view(*node.ports.disk, *known); !written) return written.error();
   } else if (fetched && (!stored || (fetched->version > stored->version && fetched->find(node.id) &&
                                      !is_replaced_in(*fetched, *stored, node.id) &&
+                                     !names_newer_directory(*fetched, node.id,
+                                                            load_directory_id(*node.ports.disk)) &&
                                      store_view(*node.ports.disk, *fetched)))) {
     known = fetched;
   }

@@ -167,7 +167,7 @@ TEST_F(Directories, TheEmptyFirstNodeOfAGrownClusterWaitsForIt) {
   node("a").restart_empty();
   cluster_->world().run_for(6s);
   EXPECT_EQ(add("a", 1), -1);
-  EXPECT_THAT(cluster_->console().unready_reason("a"), testing::HasSubstr("`init`"));
+  EXPECT_THAT(cluster_->console().unready_reason("a"), testing::HasSubstr("the command init"));
   for (const auto& each : cluster_->members()) node(each).start();
   settle();
   EXPECT_EQ(add("a", 1), 8);

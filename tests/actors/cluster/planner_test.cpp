@@ -398,7 +398,7 @@ TEST(NodeRules, AcceptsOnlyDrainsThatThePlannerCanFinish) {
     for (std::size_t i = 0; i < count; ++i) {
       const auto zone = "z" + std::to_string(random() % (1 + seed % 3));
       cluster.join(planned_cluster::name_of(i), zone, "h" + std::to_string(random() % 4));
-      if (random() % 2 == 0) cluster.view.priorities[nth(i)] = 2 + i;
+      if (random() % 2 == 0) cluster.view.priorities[nth(i)] = static_cast<unsigned>(2 + i);
     }
     const auto hosts = count_failure_domains(cluster.view.nodes).hosts;
     cluster.place("kv", {group_kind::raft, static_cast<std::uint32_t>(random() % (hosts + 1))}, 2);

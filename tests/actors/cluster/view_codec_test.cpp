@@ -51,7 +51,7 @@ TEST(ViewCodec, PreservesEveryField) {
 TEST(ViewCodec, ReadsAStoredPriorityOfZeroAsTheLowest) {
   auto view = view_with_every_field();
   view.priorities = {{node_id_of("a"), 0}};
-  const auto decoded = decode_view(encode_view(view));
+  auto decoded = decode_view(encode_view(view));
   ASSERT_TRUE(decoded);
   EXPECT_TRUE(decoded->priorities.empty());
 }

@@ -35,7 +35,7 @@ TEST(RequestMetadata, StoresTheReplyOnlyWithAnIdempotencyKey) {
   EXPECT_EQ(read->idempotency_key, 5u);
   EXPECT_EQ(read->fingerprint, 6u);
   EXPECT_EQ(read->reply, "reply");
-  EXPECT_EQ(read->user, 9u);
+  EXPECT_EQ(read->owner, 9u);
   EXPECT_EQ(encode({client, {3}, 7, "", 0, 0, "reply"}), encode({client, {3}, 7, ""}));
 }
 

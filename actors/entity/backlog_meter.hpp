@@ -27,7 +27,6 @@ struct queue_progress {
   std::uint64_t waiting = 0;    ///< The items that have not had their turn.
   std::string awaiting_entity;  ///< The entity type that has awaited the ended items, or empty.
   duration service_time{0};     ///< For how long these items have held their slots, in total.
-  std::uint64_t slots = 0;      ///< See flow_allowance::slots.
 };
 
 class backlog_meter {
@@ -58,9 +57,9 @@ class backlog_meter {
     const auto target = std::max<std::int64_t>(wait_max / 2 / faster.per_item, 1);
     // The queue shows a correction late, so correcting the whole error would overshoot.
     for (const auto& entity : entities_)
-      admission.set(entity, name,
-                    {(target - length) / 2 / std::ssize(entities_), *overloaded_until_,
-                     progress.slots, short_wait, now});
+      admission.set(
+          entity, name,
+          {(target - length) / 2 / std::ssize(entities_), *overloaded_until_, short_wait, now});
   }
 
  private:

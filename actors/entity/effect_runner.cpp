@@ -160,15 +160,16 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
     const auto* info = find_effect(destination);
     const auto limit = info == nullptr ? 1 : info->concurrency;
     const auto& used = slots_[destination];
-    while (used.first_attempts + used.retries < limit) {
+    while (used.total() < limit) {
       auto id = claim_slot(destination, from);
       if (!id) break;
       claimed[id->first].push_back(std::move(id->second));
     }
-    if (used.first_attempts + used.retries == limit) continue;
     for (const auto partition : from)
-      with_queue(partition, destination,
-                 [&](const effect_queue& queue) { next = std::min(next, queue.next_wake()); });
+      with_queue(partition, destination, [&](effect_queue& queue) {
+        queue.note_slots_filled();
+        if (used.total() < limit) next = std::min(next, queue.next_wake());
+      });
   }
   for (const auto& [partition, names] : claimed)
     for (auto first = names.begin(); first != names.end();) {
@@ -413,13 +414,16 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 
 void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
   const std::string destination{effect_destination(id.second)};
-  const std::uint64_t slots = find_effect(destination)->concurrency;
+  // The partitions share the slots. The one of `effect` is about to become free.
+  const std::uint64_t free_slots =
+      find_effect(destination)->concurrency - slots_.at(destination).total() + 1;
   owner_.index.with(id.first, [&](partition_work& work) {
-    const auto count = work.queue_length(destination);
+    const auto queue = work.effects.find(destination);
+    const std::uint64_t count = queue == work.effects.end() ? 0 : queue->second.waiting_count();
     const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
     meters_[{id.first, destination}].on_progress(destination,
-                                                 {1, count - std::min(count, slots), awaiting,
-                                                  relay_.now() - active_.at(id).fetched_at, slots},
+                                                 {1, count - std::min(count, free_slots), awaiting,
+                                                  relay_.now() - active_.at(id).fetched_at},
                                                  relay_.now(), relay_.node().timing.request_timeout,
                                                  work.admission);
   });
@@ -489,7 +493,7 @@ void effect_runner::tick() {
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
   std::erase_if(meters_, [this](const auto& each) {
     return owner_.index.with(each.first.first, [&](const partition_work& work) {
-      return work.queue_length(each.first.second) == 0;
+      return work.load_of(each.first.second) == queue_load::idle;
     });
   });
 }

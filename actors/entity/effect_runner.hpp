@@ -76,6 +76,7 @@ class effect_runner {
     unsigned& of(effect_line line) {
       return line == effect_line::retries ? retries : first_attempts;
     }
+    unsigned total() const { return first_attempts + retries; }
     /// Returns both lines, in the order in which they may claim the next slot.
     std::array<effect_line, 2> turns() const;
   };

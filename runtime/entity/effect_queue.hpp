@@ -56,7 +56,13 @@ class effect_queue {
   time_point next_wake() const;
   /// Returns nullopt if `line` is empty.
   std::optional<head> front(effect_line line) const;
+  /// Records that the relay has started all the attempts for which it has slots.
+  void note_slots_filled() { has_backlog_ = waiting_count() > 0; }
 
+  /// Returns the number of first attempts that are in their line.
+  std::size_t waiting_count() const { return lines_.front().size(); }
+  /// Returns true if first attempts wait for a slot, and not merely for the relay's next pass.
+  bool has_backlog() const { return has_backlog_ && waiting_count() > 0; }
   bool contains(std::string_view name) const { return items_.contains(name); }
   std::size_t size() const { return items_.size(); }
   /// Returns the number of effects whose first attempt is waiting or running.
@@ -93,6 +99,7 @@ class effect_queue {
   std::uint64_t bytes_ = 0;
   std::size_t first_attempt_count_ = 0;
   std::size_t failed_count_ = 0;
+  bool has_backlog_ = false;
 };
 
 }  // namespace understudy::entities

@@ -122,7 +122,7 @@ bool node_environment::admits_request(const std::string& entity) const {
   const auto now = host_.node().ports.clock->now();
   return owner_.index.with(partition_, [&](partition_work& work) {
     return work.admission.admits(entity, now,
-                                 [&](std::string_view queue) { return work.queue_length(queue); });
+                                 [&](std::string_view queue) { return work.load_of(queue); });
   });
 }
 

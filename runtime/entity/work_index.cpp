@@ -126,11 +126,12 @@ std::optional<std::int64_t> schedule::next_wake_ms() const {
   return queue_.empty() ? std::nullopt : std::optional{queue_.begin()->first};
 }
 
-std::uint64_t partition_work::queue_length(std::string_view queue) const {
-  if (const auto effect = effects.find(queue); effect != effects.end())
-    return effect->second.first_attempt_count();
-  const auto channel = channels.find(queue);
-  return channel == channels.end() ? 0 : channel->second.count;
+queue_load partition_work::load_of(std::string_view queue) const {
+  const auto effect = effects.find(queue);
+  if (effect == effects.end())
+    return channels.contains(queue) ? queue_load::backlogged : queue_load::idle;
+  if (effect->second.has_backlog()) return queue_load::backlogged;
+  return effect->second.first_attempt_count() > 0 ? queue_load::busy : queue_load::idle;
 }
 
 void work_index::reset(std::uint32_t partition) {

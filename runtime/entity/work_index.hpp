@@ -112,9 +112,8 @@ struct partition_work {
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
   }
-  /// Returns the number of messages in the channel `queue`, or of unfinished first attempts of the
-  /// effect `queue`.
-  std::uint64_t queue_length(std::string_view queue) const;
+  /// Returns the load of the channel `queue`, or of the first attempts of the effect `queue`.
+  queue_load load_of(std::string_view queue) const;
 };
 
 /// The totals of one service on one node, for status and metrics.

@@ -22,12 +22,17 @@
 
 namespace understudy::entities {
 
+enum class queue_load {
+  idle,        ///< The queue has no item.
+  busy,        ///< All items are running.
+  backlogged,  ///< Items wait for their turn.
+};
+
 /// What one overloaded queue allows.
 struct flow_allowance {
   /// How many more requests may open than close. Negative if the queue must shrink.
   std::int64_t credits = 0;
-  time_point until = {};    ///< The end of the limit, unless the queue renews it.
-  std::uint64_t slots = 0;  ///< How many items the queue holds before any of them waits.
+  time_point until = {};  ///< The end of the limit, unless the queue renews it.
   /// For how long the limit stays in force after the last item has waited.
   duration linger = {};
   time_point waited_at = {};  ///< The latest time at which an item was seen waiting.
@@ -41,19 +46,19 @@ class flow_admission {
   }
 
   /// Returns true if `entity` may open another request. Forgets the expired allowances.
-  /// `length_of(queue)` returns the number of items that wait or run in a queue.
-  template <class LengthOf>
-  bool admits(std::string_view entity, time_point now, LengthOf length_of) {
+  /// `load_of(queue)` returns the present queue_load.
+  template <class LoadOf>
+  bool admits(std::string_view entity, time_point now, LoadOf load_of) {
     const auto type = types_.find(entity);
     if (type == types_.end()) return true;
     for (auto& [queue, allowance] : type->second) {
-      const std::uint64_t length = length_of(queue);
-      if (length > allowance.slots) allowance.waited_at = now;
+      const queue_load load = load_of(queue);
+      if (load == queue_load::backlogged) allowance.waited_at = now;
       if (now - allowance.waited_at < allowance.linger || mutant(bug::refusal_outlasts_backlog))
         continue;
       // While slow attempts still run, the backlog may return before the queue reports again.
       allowance.credits = std::max<std::int64_t>(allowance.credits, 1);
-      if (length == 0) allowance.until = now;
+      if (load == queue_load::idle) allowance.until = now;
     }
     std::erase_if(type->second, [now](const auto& each) { return each.second.until <= now; });
     return std::ranges::all_of(type->second,

@@ -14,8 +14,8 @@ struct BacklogMeter : testing::Test {
     for (const auto end = now + length; now < end;)
       meter.on_progress("bank", {1, waiting, entity}, now += 10ms, 5s, admission);
   }
-  bool admits(std::string_view entity = "order", std::uint64_t length = 100) {
-    return admission.admits(entity, now, [&](auto&) { return length; });
+  bool admits(std::string_view entity = "order", queue_load load = queue_load::backlogged) {
+    return admission.admits(entity, now, [&](auto&) { return load; });
   }
 
   backlog_meter meter;
@@ -59,18 +59,18 @@ TEST_F(BacklogMeter, KeepsTheLimitBetweenTheBurstsOfSlowAttempts) {
 
 TEST_F(BacklogMeter, RefusesNothingOnceNothingWaits) {
   for (int item = 0; item < 64; ++item)
-    meter.on_progress("bank", {1, 200, "order", 20s, 16}, now += 1250ms, 5s, admission);
-  EXPECT_FALSE(admits("order", 17));
+    meter.on_progress("bank", {1, 200, "order", 20s}, now += 1250ms, 5s, admission);
+  EXPECT_FALSE(admits("order"));
   now += 200ms;
-  EXPECT_FALSE(admits("order", 16));
+  EXPECT_FALSE(admits("order", queue_load::busy));
   now += 50ms;
-  EXPECT_TRUE(admits("order", 16));
+  EXPECT_TRUE(admits("order", queue_load::busy));
   admission.count_opened("order");
-  EXPECT_FALSE(admits("order", 17)) << "the backlog is back";
+  EXPECT_FALSE(admits("order")) << "the backlog is back";
   now += 250ms;
-  EXPECT_TRUE(admits("order", 0));
+  EXPECT_TRUE(admits("order", queue_load::idle));
   admission.count_opened("order");
-  EXPECT_TRUE(admits("order", 17)) << "the overload has ended";
+  EXPECT_TRUE(admits("order")) << "the overload has ended";
 }
 
 TEST_F(BacklogMeter, EndsTheOverloadWhenTheProgressStops) {

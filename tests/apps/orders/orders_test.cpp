@@ -202,8 +202,9 @@ struct shop_with_partners {
 };
 
 // Sixteen attempts of 500 ms allow 16 orders per second, and 40 arrive for two minutes.
-TEST(Orders, AreNotDeclinedWithAttemptsLeftUnderOverload) {
-  shop_with_partners shop{{.nodes = 1, .partitions = 2}};
+void overload_for_two_minutes(std::uint32_t partitions) {
+  SCOPED_TRACE(partitions);
+  shop_with_partners shop{{.nodes = 1, .partitions = partitions}};
   shop.respond = [&](const std::string& call, std::size_t attempt) {
     us::simulate_work(500ms);
     return us::http::response{attempt == 1 && std::hash<std::string>{}(call) % 20 == 0 ? 503 : 200};
@@ -220,6 +221,11 @@ TEST(Orders, AreNotDeclinedWithAttemptsLeftUnderOverload) {
       ASSERT_LT((times[1] - times[0]) / 1ms, 6500) << "the backoff is at most 5 s: " << call;
     }
   EXPECT_GT(retries, 100);
+}
+
+TEST(Orders, AreNotDeclinedWithAttemptsLeftUnderOverload) {
+  overload_for_two_minutes(1);
+  overload_for_two_minutes(32);  // The partitions share the node's slots.
 }
 
 TEST(Orders, ShipBesideShipmentsThatHang) {

@@ -458,8 +458,8 @@ class trial {
                              world().coverage().count(coverage_point::majority_lost_power) > 0;
     for (const auto& entry : world().timeline().entries())
       if (entry.name == "actor_failed" && !damage.failing_disks.contains(entry.node) &&
-          !entry.message.ends_with(planned_exception) &&
-          !(may_diverge && entry.message.ends_with(raft::truncation_journal::diverged_text)))
+          !entry.field("reason").ends_with(planned_exception) &&
+          !(may_diverge && entry.field("reason") == raft::truncation_journal::diverged_text))
         require("safety", entry.message + "\n  on " + entry.node);
     if (damage.failing_disks.empty()) cluster_.stats.mark(check::crashes);
   }

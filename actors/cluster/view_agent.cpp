@@ -408,6 +408,7 @@ class view_agent final : public node_actor {
   }
 
   std::string describe_missing_controller() const {
+    if (node().view()->is_provisional) return node().name + " waits for a cluster; see `status`";
     std::string names;
     for (const auto member : node().view()->replicas_of(metadata_group_name, 0))
       names += (names.empty() ? "" : ", ") + node().name_of(member);

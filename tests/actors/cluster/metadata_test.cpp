@@ -112,14 +112,12 @@ TEST(MetadataGroup, AnAddedServiceWithReplicasWaitsForItsPlacement) {
   for (const auto& name : cluster.nodes()) {
     cluster.node(name).set_next_program(upgraded);
     cluster.node(name).upgrade();
-    cluster.node(name).restart();
+    cluster.node(name).crash();
   }
-  EXPECT_FALSE(cluster.wait_for_leader(3s));
-  const auto add_service = [](message::ClusterCommand::Builder command) {
-    write_placement("counter", {.replication_factor = 3, .partitions = {{.replicas = {{1}}}}},
-                    command.initUpdateShared().initPlacements(1)[0]);
-  };
-  ASSERT_EQ(command_result(cluster, "a", add_service), "done");
+  for (const auto* name : {"c", "d"}) cluster.node(name).start();  // No metadata majority.
+  cluster.advance(3s);
+  EXPECT_TRUE(cluster.node("c").replicas().empty());
+  for (const auto* name : {"a", "b"}) cluster.node(name).start();
   ASSERT_TRUE(cluster.wait_for_leader());
   EXPECT_EQ(cluster.voter_count(), 3u);
 }

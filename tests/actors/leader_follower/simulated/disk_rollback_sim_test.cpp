@@ -191,8 +191,11 @@ TEST(CopiedDirectory, FromBeforeTheFirstStartOfTheGroupCountsAsEmpty) {
 
 TEST(DamagedRecoveryState, DoesNotPreventTheFirstStartOfAGroup) {
   sim_cluster cluster{{.seed = test_seed()}};
-  for (const auto* name : {"a", "b", "c"}) cluster.sim().node(name).kill();
-  cluster.sim().node("b").start();
+  const auto b_has_view = [&] {
+    return !cluster.sim().node("b").context()->view()->is_provisional;
+  };
+  ASSERT_TRUE(cluster.sim().run_until(b_has_view, 1s));
+  for (const auto* name : {"a", "c"}) cluster.sim().node(name).kill();
   cluster.sim().run_for(1s);
   ASSERT_TRUE(cluster.sim().node("b").stop());
   ASSERT_TRUE(

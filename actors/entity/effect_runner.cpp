@@ -372,10 +372,11 @@ void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
         failure.setDelayMillis(detail::delay_ms(retry_at - relay_.now()));
         failure.setFailure(error);
       },
-      [=, this](const outbox_reply* reply) {
+      [this, id, number, error, retry_at, then](const outbox_reply* reply) {
         if (reply == nullptr && relay_.now() + effect_backoff_max < retry_at && is_pending(id))
-          relay_.after(effect_backoff_max,
-                       [=, this] { commit_failure(id, number, error, retry_at, [](bool) {}); });
+          relay_.after(effect_backoff_max, [this, id, number, error, retry_at] {
+            commit_failure(id, number, error, retry_at, [](bool) {});
+          });
         then(reply != nullptr);
       });
 }

@@ -211,8 +211,9 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   reply.set_fallback(scrape_view_timeout, respond({}));
   // Runs on the event loop, whose admin actor keeps `node` alive.
   const auto on_view = [&node, reply, respond](const std::shared_ptr<const node_snapshot>& view) {
-    const auto finish = [=](const std::shared_ptr<const cluster_snapshot>& cluster) {
-      reply.run_on_worker([=] {
+    const auto finish = [reply, respond,
+                         view](const std::shared_ptr<const cluster_snapshot>& cluster) {
+      reply.run_on_worker([reply, respond, view, cluster] {
         auto response = respond(*view);
         if (cluster) response.body += finding_metrics(*cluster);
         reply.send(std::move(response));

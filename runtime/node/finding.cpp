@@ -1,3 +1,5 @@
+#include "runtime/node/finding.hpp"
+
 #include "runtime/node/finding_code.hpp"
 
 #include <algorithm>

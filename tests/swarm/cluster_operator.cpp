@@ -154,8 +154,8 @@ std::string cluster_operator::create_cluster() {
 /// volume again later. Prefers the first node, whose file may list no other node.
 void cluster_operator::boot_without_volume() {
   auto& world = cluster_.world();
-  const auto patience = 20 * cluster_.config().timing.election_timeout_min;
-  cluster_.await([this] { return cluster_.describe_pending_moves(); }, patience);
+  const auto timeout = 20 * cluster_.config().timing.election_timeout_min;
+  cluster_.await([this] { return cluster_.describe_pending_moves(); }, timeout);
   const auto name = random_.bernoulli(0.5) ? cluster_.members().front() : any_member();
   if (cluster_.machines.at(name).is_lost || !cluster_.try_swap_disk(name)) return;
   const auto stopped = random_.bernoulli(0.5) ? cluster_.reachable() : names{};
@@ -164,10 +164,10 @@ void cluster_operator::boot_without_volume() {
   const auto volume = world.node(name).disk().back_up();
   const auto left_at = world.now();
   world.node(name).restart_empty();
-  world.run_for(random_.between(0s, patience));
+  world.run_for(random_.between(0s, timeout));
   for (const auto& each : stopped) world.node(each).start();
   if (random_.bernoulli(0.4)) return;
-  world.run_for(random_.between(0s, 2 * patience));
+  world.run_for(random_.between(0s, 2 * timeout));
   return_volume(name, volume, left_at);
 }
 

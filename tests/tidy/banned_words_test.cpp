@@ -27,6 +27,7 @@ const std::vector<banned>& banned_words() {
   static const std::vector<std::string_view> may_sleep = [] {
     auto paths = real_time;
     paths.emplace_back("tests/support/waiting.hpp");
+    paths.emplace_back("tests/support/failing_files.cpp");  // Imitates a slow disk.
     return paths;
   }();
   static const std::vector<std::string_view> commands{"apps/cli/", "apps/guard/", "apps/balance/"};
@@ -40,7 +41,7 @@ const std::vector<banned>& banned_words() {
       {"sleep_for", everything, may_sleep, "wait for an event"},
       {"poll(nullptr", everything, real_time, "wait for an event"},
       {"sleep_until", everything, real_time, "wait for an event"},
-      {"usleep(", everything, real_time, "wait for an event"},
+      {"usleep(", everything, may_sleep, "wait for an event"},
       {"nanosleep(", everything, real_time, "wait for an event"},
       {" rand(", everything, {}, "use the random port"},
       {"std::rand(", everything, {}, "use the random port"},

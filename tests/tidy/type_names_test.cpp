@@ -16,7 +16,7 @@ namespace {
 std::vector<std::string> types_in(std::string_view text) {
   static const std::regex opens{R"(^namespace ([\w:]*) ?\{.*)"};
   static const std::regex type{
-      R"(^(?:template <.*> )?(?:struct|class|enum class|union) (\w+)(?: final)?(?: :[^:].*| \{.*)?$)"};
+      R"(^(?:template <.*> )?(?:struct|class|enum class|union) (\w+)(?: final)?(?: :[^:][^;]*|(?: :[^:].*)? \{.*)?$)"};
   std::vector<std::string> found;
   std::vector<std::string> within;
   each_line(text, [&](std::string_view line, std::size_t) {
@@ -40,6 +40,7 @@ TEST(Types, AreListedWithTheirNamespaces) {
                      "struct a {\n"
                      "};\n"
                      "class declared;\n"
+                     "enum class opaque : char;\n"
                      "class metrics::inner {\n"
                      "};\n"
                      "namespace {\n"

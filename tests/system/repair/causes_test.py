@@ -25,7 +25,7 @@ import time
 import traceback
 
 sys.dont_write_bytecode = True
-from harness import KEYS_PER_MIB, LIMIT_S, SMALL_LOG, OperatedCluster, enter_private_namespaces, fill_disk, mount_disks
+from harness import KEYS_PER_MIB, LIMIT_S, TINY_LOG, OperatedCluster, enter_private_namespaces, fill_disk, mount_disks
 
 # In "follower", node a leads all partitions. In "leader-follower", each node leads some.
 PATTERNS = "follower", "leader-follower", "leader-leader", "leaderless"
@@ -39,7 +39,7 @@ class FaultyCluster(OperatedCluster):
 
     def __init__(self, pattern):
         self.has_one_leader = pattern == "follower"
-        super().__init__(SMALL_LOG if self.has_one_leader else f'replication = "{pattern}"\n{SMALL_LOG}',
+        super().__init__(TINY_LOG if self.has_one_leader else f'replication = "{pattern}"\n{TINY_LOG}',
                          node_settings={"a": "priority = 10"} if self.has_one_leader else None)
         self.firewall = f"ip causes{self.link_ports['a']}"
 
@@ -60,12 +60,14 @@ class FaultyCluster(OperatedCluster):
             preload = {"LD_PRELOAD": os.environ["UNDERSTUDY_FAILING_FILES_LIBRARY"], "UNDERSTUDY_FAILING_FILES": "faults",
                        "UNDERSTUDY_FAILING_BELOW": str(self.directory / node),
                        "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
-            super().start(node, group=self.link_ports[node], env={**os.environ, **(preload if node == "c" else {})})
+            # Linux shares the CPU among sessions. A node that starves beside other tests would blame its load for lost packets.
+            super().start(node, group=self.link_ports[node], start_new_session=True,
+                          env={**os.environ, **(preload if node == "c" else {})})
 
     def exhaust_disk(self):
         """Fills the disk, and then the segments that the logs have allocated in advance."""
         fill_disk(self, "c")
-        self.write(range(100, 100 + 12 * KEYS_PER_MIB))
+        self.write(range(100, 100 + 2 * KEYS_PER_MIB))
 
     def break_syncs(self, fault):
         (rules := self.directory / "faults.new").write_text(f"sync {fault} /\n")

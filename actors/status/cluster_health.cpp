@@ -378,7 +378,8 @@ class partition_assessor {
       return {finding_code::only_copy_lost, lost, detail};
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
-    if (!missing.empty() && health_.counting < health_.needed)
+    if (!missing.empty() && health_.counting < health_.needed &&
+        service_.type != layout_kind::stateless)
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
               missing, lost.empty() ? "" : detail, health_.needed - health_.counting};
     if (service_.has_holder()) return {finding_code::no_holder};

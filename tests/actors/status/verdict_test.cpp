@@ -158,14 +158,16 @@ TEST_F(Verdict, AdvisesARecoveryOnlyIfAWitnessAloneHasTheNewestEntries) {
   view.nodes[2].is_witness = true;
   const auto verdict_with = [this](std::array<std::uint64_t, 3> last_indexes) {
     for (std::size_t i = 0; i < 3; ++i) {
-      auto own = report(std::string(1, "abc"[i]), "abc", raft("candidate", "")).getServices()[0];
+      auto own =
+          report(std::string(1, "abc"[i]), "abc", raft(i == 1 ? "recovering" : "candidate", ""))
+              .getServices()[0];
       own.setLastIndex(last_indexes[i]);
       if (i == 2) own.setRole(message::Role::WITNESS);
     }
     return verdict();
   };
-  EXPECT_THAT(verdict_with({5, 6, 6}), testing::Not(HasSubstr("recover")));
-  EXPECT_THAT(verdict_with({6, 6, 7}), HasSubstr("run the command recover"));
+  EXPECT_THAT(verdict_with({6, 0, 6}), testing::Not(HasSubstr("recover")));
+  EXPECT_THAT(verdict_with({6, 0, 7}), HasSubstr("run the command recover"));
 }
 
 TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) {
@@ -502,7 +504,8 @@ TEST_F(Verdict, NamesTwoActiveNodes) {
   report("a", "a", R"("name":"tickets",)" + replica("active", "a"));
   for (const auto* node : {"b", "c"})
     report(node, "bc", R"("name":"tickets",)" + replica(*node == 'b' ? "active" : "passive", "b"));
-  EXPECT_THAT(verdict(), StartsWith("degraded: tickets is active on a and b at once"));
+  EXPECT_EQ(codes(), "link_cut link_cut split_brain");
+  EXPECT_EQ(findings_of(health()).back().reason, "tickets is active on a and b at once");
 }
 
 TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {

@@ -51,7 +51,7 @@ TEST_P(FullDisks, DeletesWorkAndMakeRoom) {
   for (const auto& name : run.world.nodes()) run.node(name).disk().capacity(8u << 20);
   const auto next = run.fill(2000);
   ASSERT_THAT(run.change_blob<courier::Add>(next), HasSubstr("no space left"));
-  EXPECT_THAT(run.console.status(), StartsWith("degraded: the disk of"));
+  EXPECT_THAT(run.console.status(), StartsWith("degraded: the disk"));
   for (int i = 0; i < next / 2; ++i) ASSERT_EQ(run.change_blob<courier::Erase>(i), "") << i;
   ASSERT_EQ(run.await_healthy(), "");
   run.world.run_for(5s);

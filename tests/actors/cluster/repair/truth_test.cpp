@@ -56,7 +56,9 @@ TEST(Readiness, WaitsForARetiringVoterWithAnEmptyDisk) {
                                     10s);  // Delays the catch-up.
     run.world.run_for(3s);
     EXPECT_NE(run.console.unready_reason("a"), "");
-    EXPECT_THAT(run.console.status(), testing::ContainsRegex("courier[a-z ]* not up to date on a"));
+    const auto verdict = run.console.verdict();
+    EXPECT_EQ(verdict.level, health_level::degraded);
+    EXPECT_EQ(verdict.nodes, std::vector<std::string>{"a"}) << verdict.reason;
     ASSERT_EQ(run.await([&] { return run.console.unready_reason("a"); }), "");
     run.node("b").restart_empty();
     ASSERT_EQ(run.settle(), "");

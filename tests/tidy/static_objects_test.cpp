@@ -15,7 +15,7 @@ bool defines_destructible_static(std::string_view line) {
   if (indent == line.npos || (indent > 0 && !line.substr(indent).starts_with("static ")))
     return false;
   // A reference or a pointer does not match, because `&` or `*` precedes its name.
-  static const std::regex variable{R"(^(\w[\w:<>,* ]*[\w>] \w+(\[\w*\])?(;| =|\{))"
+  static const std::regex variable{R"(^( *\w[\w:<>,* ]*[\w>] \w+(\[\w*\])?(;| =|\{))"
                                    R"(| +static const [\w:<>, ]+ \w+\())"};
   static const std::regex harmless{
       R"(^(namespace|using|struct|class|enum|template|concept|extern)\b|\b(constexpr|thread_local)\b)"

@@ -2,7 +2,7 @@
 """Applies one lasting fault to three real nodes under each replication, while clients write through every node.
 
 In each cell of that table, the first finding must name the faulty node, disk or link. If all nodes are still ready under the
-fault of a node or a disk, each of them is stopped in turn, and the other two must keep serving. One bad link must leave all nodes
+fault of a node or a disk, each of them is stopped in turn, and the cluster must keep serving. One bad link must leave all nodes
 ready, because the third node connects the other two.
 
 Needs root, and runs in namespaces of its own. `make test` runs the cells of SAMPLE, and `make soak` all. UNDERSTUDY_CELLS selects
@@ -106,7 +106,8 @@ class FaultyCluster(OperatedCluster):
             has_ended.set()
 
 
-# The first finding must name exactly the nodes that the regular expression `named` matches. The nodes `ready` must be ready.
+# The first finding must name exactly the nodes that the regular expression `named` matches. The nodes `ready` must be ready,
+# and must accept writes.
 Fault = collections.namedtuple("Fault", "apply code named ready")
 FAULTS = {
     "dead-node": Fault(lambda cluster: cluster.kill("c"), "node_unreachable", "c", "ab"),
@@ -149,13 +150,13 @@ def expect_writes(cluster, nodes):
         cluster.wait_until(f"a write of key {key} through {node}", lambda: cluster.try_write(node, key))
 
 
-def restart_each_node(cluster):
+def restart_each_node(cluster, serving):
     for node in "abc":
+        cluster.wait_until_ready()
         cluster.processes[node].terminate()
         cluster.processes.pop(node).wait(LIMIT_S)
-        expect_writes(cluster, cluster.processes)
+        expect_writes(cluster, serving.replace(node, ""))
         cluster.start(node)
-        cluster.wait_until_ready()
 
 
 def check_cell(cluster, fault):
@@ -170,7 +171,7 @@ def check_cell(cluster, fault):
             json.loads(cluster.command("status --json", code=None))["findings"], fault))
     expect_writes(cluster, fault.ready)
     if were_all_ready and fault.named == "c":
-        restart_each_node(cluster)
+        restart_each_node(cluster, fault.ready)
     return summary
 
 

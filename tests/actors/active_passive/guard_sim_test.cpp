@@ -240,7 +240,9 @@ TEST(GuardDisk, StandbyIsNotReadyWhileTheWitnessCannotWrite) {
   group.sim().node("c").disk().fail_writes();
   group.sim().run_for(2s);
   const auto seen = group.status();
-  EXPECT_THAT(seen.findings.front().reason,
+  ASSERT_EQ(seen.findings.size(), 2u);
+  EXPECT_STREQ(name_of(seen.findings.front().code), "lease_file_failing");
+  EXPECT_THAT(seen.findings.back().reason,
               HasSubstr("no node could take over vip from a: b: no majority would grant the lease, "
                         "because c cannot write its lease file"));
   EXPECT_THAT(seen.ready, ElementsAre("a", "c"));

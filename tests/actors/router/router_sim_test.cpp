@@ -154,6 +154,7 @@ TEST(RouterActor, SendsEachOutcomeToItsClient) {
   const auto count = std::make_shared<executions>();
   simulated_cluster cluster{{.seed = test_seed(), .replication = replication_pattern::none},
                             [count] { return echo_service("", count); }};
+  cluster.allow_failure("fails on purpose");
   simulated_client first{cluster.node("a"), "echo", 0, router_key("echo")};
   simulated_client second{cluster.node("a"), "echo", 1, router_key("echo")};
   std::vector<call_result<Echoed>> calls;

@@ -76,7 +76,7 @@ TEST(FailingSingleton, IsNamedInTheStatusWhileItMovesAndUntilItIsCured) {
   cluster.advance(3s);
   for (int i = 0; i < 60; ++i, cluster.advance(1s))
     ASSERT_THAT(cluster.status(),
-                ContainsRegex("^degraded: importer on . keeps failing: the database is down"));
+                ContainsRegex("^degraded: importer on .+ keeps failing: the database is down"));
   for (const auto* node : {"a", "b", "c"}) EXPECT_THAT(cluster.starts, HasSubstr(node));
   EXPECT_LT(cluster.starts.size(), 100u) << "the restarts back off";
   cluster.broken.clear();

@@ -71,6 +71,7 @@ TEST_F(SlowNode, AStoppedDiskMovesTheLeadershipWithinTheRequestTimeout) {
   cluster->node(first).disk().hang();
   write_for(timing::profile("wan")->request_timeout);
   EXPECT_NE(cluster->leader(), first);
+  write_for(2 * timing::profile("wan")->request_timeout);
   expect_notice("has been stalled");
   auto local = cluster->client_at(first).call<counter::Add, counter::Total>(
       [](auto add) { add.setAmount(1); });

@@ -334,7 +334,9 @@ TEST(Tracing, ShowsUndosAndNamesTheTraceInTheLogButCarriesNoPayload) {
 
 TEST(Tracing, ReportsNoWorkThatAFailoverUndoes) {
   traced_cluster cluster;
+  cluster->advance(1s);  // The nodes are still starting.
   cluster.run<loops::Ring>(1);
+  cluster->advance(40ms);
   cluster->network().isolate({cluster->leader()});  // The old leader still fires the timer.
   cluster->advance(5s);
   cluster->world().heal_all();

@@ -14,7 +14,7 @@ PROGRAMS = kv auction orders chat counter embedded tags throttle workers guard b
 # Package names of Debian 12, Debian 13 and contemporary Ubuntu releases. RUN_PACKAGES suffices to build the programs. PACKAGES
 # adds the dependencies of the tests and the development tools.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
-  libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
+  libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
 PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
   curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format lld doxygen \

@@ -109,7 +109,7 @@ fuzz_target(json
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
-            PRODUCT runtime/net/http/request_filter.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
+            PRODUCT runtime/net/http/request_parser.cpp runtime/net/http/message.cpp runtime/net/http/kj_support.cpp
                     runtime/json/json_encoder.cpp
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)

@@ -1,9 +1,8 @@
-// Fuzz target for the filter of HTTP requests, and for the parser of HTTP responses. The requests
-// that pass must not depend on how the input is split into reads, and must pass again unchanged.
-// The first byte sets the read size.
-#include "runtime/net/http/request_filter.hpp"
+// Fuzz target for the parsers of HTTP requests and responses. The requests that pass, and the first
+// rejection, must not depend on how the input is split into reads. Each request that passes must
+// end where a naive proxy would end it. The first byte sets the read size.
+#include "runtime/net/http/request_parser.hpp"
 
-#include <array>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
@@ -12,22 +11,51 @@
 
 namespace {
 
-/// Returns the complete requests that the filter passes on before it rejects one.
-std::vector<std::string> filter_in_chunks(std::string_view input, std::size_t chunk) {
-  understudy::request_filter filter;
-  std::vector<std::string> requests(1);
-  std::array<char, 512> buffer;
-  for (std::size_t at = 0; at < input.size(); at += chunk) {
-    filter.feed(input.substr(at, chunk));
-    while (!filter.rejection()) {
-      while (const auto size = filter.take(buffer)) requests.back().append(buffer.data(), size);
-      if (!filter.is_complete()) break;
-      requests.emplace_back();
-      filter.start_next_request();
-    }
+/// Returns the size of the valid request at the start of `text`, for a proxy that ends each line at
+/// LF, knows nothing of quotes or folding, and believes the last header that gives a length.
+std::size_t naive_size(const std::string& text) {
+  std::size_t at = text.find_first_not_of("\r\n");
+  const auto next_line = [&] {
+    const auto end = text.find('\n', at);
+    if (end == text.npos) std::abort();
+    auto line = text.substr(at, end - at);
+    at = end + 1;
+    return line == "\r" ? "" : line;
+  };
+  std::size_t length = 0;
+  bool is_chunked = false;
+  for (std::string line; !(line = next_line()).empty();) {
+    const auto name = line.substr(0, line.find(':'));
+    is_chunked |= understudy::equals_ignoring_case(name, "Transfer-Encoding");
+    if (understudy::equals_ignoring_case(name, "Content-Length"))
+      length = std::stoul(line.substr(name.size() + 1));
   }
-  requests.pop_back();
-  return requests;
+  if (!is_chunked) return at + length;
+  while ((length = std::stoul(next_line(), nullptr, 16)) > 0) at += length + 2;
+  while (!next_line().empty()) {
+  }
+  return at;
+}
+
+/// Describes the complete requests in `input`, and the rejection that follows them.
+std::vector<std::string> parse_in_pieces(std::string_view input, std::size_t piece_size) {
+  std::vector<std::string> results;
+  auto parser = understudy::request_parser::create();
+  for (std::size_t start = 0, at = 0; at < input.size() && !parser->rejection;) {
+    auto piece = input.substr(at, piece_size - at % piece_size);
+    const auto end = at + piece.size();
+    const bool is_complete = parser->parse_head(piece) && parser->parse_body(piece);
+    at = end - piece.size();
+    if (!is_complete) continue;
+    if (naive_size(std::string{input.substr(start)}) != at - start) std::abort();
+    const auto& request = parser->request;
+    auto& text = results.emplace_back(request.method + encode_target(request) + request.body);
+    for (const auto& [name, value] : request.headers) text += name + ':' + value + '\n';
+    parser = understudy::request_parser::create();
+    start = at;
+  }
+  if (parser->rejection) results.push_back(parser->rejection->body);
+  return results;
 }
 
 }  // namespace
@@ -35,10 +63,7 @@ std::vector<std::string> filter_in_chunks(std::string_view input, std::size_t ch
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
   const std::string_view input{reinterpret_cast<const char*>(data) + 1, size - 1};
-  const auto requests = filter_in_chunks(input, input.size());
-  if (requests != filter_in_chunks(input, 1u + data[0])) std::abort();
-  for (const auto& each : requests)
-    if (filter_in_chunks(each, each.size()) != std::vector{each}) std::abort();
+  if (parse_in_pieces(input, input.size()) != parse_in_pieces(input, 1u + data[0])) std::abort();
   std::ignore = understudy::read_response(input);
   return 0;
 }

@@ -12,6 +12,8 @@ int main(int argc, char** argv) {
            "\1GET /a%20b?c=d HTTP/1.1\r\nHost: a\r\n\r\nHEAD / HTTP/1.0\n\n",
            "\3POST / HTTP/1.1\r\nContent-Length: 2\r\nContent-Encoding: identity\r\n\r\n{}",
            "\7POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\n{}\r\n0\r\nA: b\r\n\r\n",
+           "\2POST / HTTP/1.1\nTransfer-Encoding: chunked\n\n1;a=\"b\"\r\nx\r\n1\r\ny\r\n0\r\n\r\n",
+           "\5\r\nDELETE http://a/b/?c HTTP/1.1\r\nExpect: 100-continue\r\nTE: a\r\nte: b\r\n\r\n",
            "\1HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nok",
        })
     seeds.write("http-" + std::to_string(number++), std::as_bytes(std::span{seed}));

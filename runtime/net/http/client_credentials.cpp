@@ -104,7 +104,7 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> client_credentials::secure(
   std::string hello;
   auto channel = std::make_unique<tls_channel>(tls_, std::move(server_name), hello);
   const auto* server = channel.get();
-  auto secured = kj::heap<tls_stream>(kj::mv(stream), std::move(channel), "", std::move(hello));
+  auto secured = kj::heap<tls_stream>(kj::mv(stream), std::move(channel), std::move(hello));
   auto finished = secured->finish_handshake();
   return finished.then(
       [opened = kj::mv(secured), server, check = check_]() mutable -> kj::Own<kj::AsyncIoStream> {

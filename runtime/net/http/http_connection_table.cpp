@@ -14,6 +14,16 @@ http_response overloaded_response(const std::string& text) {
   return http_failure(503, "rejected", "overloaded", text);
 }
 
+void log_eviction(const node_context* node, log_limiter& logged, const std::string& user,
+                  const char* holders, std::size_t limit) {
+  if (node == nullptr || !logged.should_log(user + holders, std::chrono::steady_clock::now()))
+    return;
+  const auto reason = std::string{holders} + " exceed " + mebibytes_text(limit) +
+                      "; look for slow clients or a flood, or raise memory_max";
+  node->ports.log->write(severity::warning, "http_client_evicted",
+                         {{"user", user}, {"reason", reason}});
+}
+
 http_connection_table::http_connection_table(const node_context* node)
     : node_(node),
       idle_bytes_((32u << 10) + (node != nullptr && node->certificates
@@ -40,10 +50,9 @@ void http_connection_table::remove(handle connection) {
   entries_[closed].erase(connection);
 }
 
-bool http_connection_table::update(handle connection, phase state, std::size_t bytes) {
+void http_connection_table::update(handle connection, phase state) {
   const std::lock_guard lock{mutex_};
-  move_and_shed(connection, state, bytes);
-  return connection->state != closed;
+  move_and_shed(connection, state, 0);
 }
 
 void http_connection_table::close_idle(std::size_t limit) {
@@ -63,22 +72,16 @@ std::optional<http_response> http_connection_table::claim_share(handle connectio
   return take_share(connection_shares_, connection, name, role);
 }
 
-void http_connection_table::start_request(handle connection, time_point now) {
-  const std::lock_guard lock{mutex_};
-  connection->request_started_at = now;
-}
-
-std::size_t http_connection_table::body_bytes_max(const http_request& request) const {
-  const std::lock_guard lock{mutex_};
-  return body_limit(request);
-}
-
-bool http_connection_table::make_room_for_body(handle connection, const http_request& request,
-                                               time_point stale_at) {
+std::optional<http_response> http_connection_table::admit_body(handle connection, phase state,
+                                                               const http_request& request,
+                                                               time_point started_at,
+                                                               time_point stale_at) {
   constexpr std::size_t small_body_bytes_max = 4u << 10;
-  if (request.body.size() <= small_body_bytes_max) return true;
   const std::lock_guard lock{mutex_};
-  if (connection->state == closed) return false;
+  connection->request_started_at = started_at;
+  move(connection, state, request.body.size());
+  if (request.body.size() <= small_body_bytes_max || connection->state == closed)
+    return std::nullopt;
   const auto limit = body_limit(request);
   const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
   for (auto at = entries_[reading].begin(); at != entries_[reading].end() && !fits();)
@@ -88,9 +91,11 @@ bool http_connection_table::make_room_for_body(handle connection, const http_req
   while (!fits())
     if (!evict_upload_of_other_user(connection, limit)) {
       move(connection, connection->state, 0);
-      return false;
+      return overloaded_response("the request bodies at this node have reached their limit of " +
+                                 std::to_string(limit >> 20) +
+                                 " MiB; retry later, or raise memory_max");
     }
-  return true;
+  return std::nullopt;
 }
 
 std::optional<http_response> http_connection_table::admit_request(handle connection,
@@ -171,7 +176,7 @@ std::optional<http_response> http_connection_table::take_share(user_shares& shar
 
 void http_connection_table::grow_before_login(handle connection, std::size_t bytes) {
   if (connection->state != unauthenticated) return;
-  // The filter and KJ each copy the headers, of at most 16 KiB, into a buffer that doubles.
+  // The parser holds the headers, of at most 16 KiB, in a buffer that doubles, and then in a map.
   auto& held = connection->bytes_before_login;
   const auto grown = std::min(std::max(held, idle_bytes_) + 4 * bytes, idle_bytes_ + (64u << 10));
   login_memory_.add(grown - std::exchange(held, grown));
@@ -183,22 +188,15 @@ void http_connection_table::move(handle connection, phase state, std::size_t byt
   if (connection->state == closed) return;
   if (state != unauthenticated)
     login_memory_.remove(std::exchange(connection->bytes_before_login, 0));
-  bytes_[connection->state] -= std::exchange(connection->bytes, bytes);
-  bytes_[state] += bytes;
+  body_memory_.set(body_memory_.bytes() - std::exchange(connection->bytes, bytes) + bytes);
   auto& previous = entries_[std::exchange(connection->state, state)];
   entries_[state].splice(entries_[state].end(), previous, connection);
   idle_memory_.set((size() - entries_[unauthenticated].size() + entries_[streaming].size()) *
                    idle_bytes_);
-  body_memory_.set(bytes_[reading] + bytes_[waiting]);
-  output_memory_.set(bytes_[responding] + bytes_[streaming]);
 }
 
 void http_connection_table::move_and_shed(handle connection, phase state, std::size_t bytes) {
-  const bool is_output = state == responding || state == streaming;
-  const auto output_limit = output_memory_.limit();
-  // One response of any size fits, because the handler has already allocated the memory.
-  move(connection, state, is_output ? std::min(bytes, output_limit / 4 * 3) : bytes);
-  if (output_memory_.bytes() > output_limit) evict_largest_outputs(output_limit);
+  move(connection, state, bytes);
   if (size() > connections_max_ && entries_[unauthenticated].size() > connections_max_ / 4)
     close(entries_[unauthenticated].begin());
   for (const auto candidates : {reading, unauthenticated, responding})
@@ -220,13 +218,7 @@ void http_connection_table::close_reading(std::size_t limit) {
 
 void http_connection_table::evict(handle connection, const char* holders, std::size_t limit) {
   close(connection);
-  if (node_ == nullptr) return;
-  const std::string user{user_of(*connection)};
-  if (!logged_.should_log(user + holders, std::chrono::steady_clock::now())) return;
-  const auto reason = std::string{holders} + " exceed " + mebibytes_text(limit) +
-                      "; look for slow clients or a flood, or raise memory_max";
-  node_->ports.log->write(severity::warning, "http_client_evicted",
-                          {{"user", user}, {"reason", reason}});
+  log_eviction(node_, logged_, std::string{user_of(*connection)}, holders, limit);
 }
 
 bool http_connection_table::evict_upload_of_other_user(handle connection, std::size_t limit) {
@@ -241,18 +233,6 @@ bool http_connection_table::evict_upload_of_other_user(handle connection, std::s
   };
   evict(std::ranges::max_element(entries_[reading], {}, upload_size), "the request bodies", limit);
   return true;
-}
-
-void http_connection_table::evict_largest_outputs(std::size_t limit) {
-  std::vector<handle> connections;
-  std::vector<memory_holder> holders;
-  for (const auto state : {responding, streaming})
-    for (auto at = entries_[state].begin(); at != entries_[state].end(); ++at) {
-      connections.push_back(at);
-      holders.push_back({user_of(*at), at->bytes});
-    }
-  for (const auto position : select_largest_holders(holders, limit))
-    evict(connections[position], "the unsent responses", limit);
 }
 
 std::string_view http_connection_table::user_of(const entry& connection) {

@@ -1,5 +1,5 @@
 #pragma once
-/// Tracks the phase and the buffered bytes of all connections of an http_server, and enforces the
+/// Tracks the phase and the request bodies of all connections of an http_server, and enforces the
 /// limits that http_server.hpp lists. Used only inside this folder.
 ///
 /// All socket threads share one table under one mutex. With a table for each thread, a user's share
@@ -23,6 +23,9 @@ namespace understudy {
 
 /// Returns the rejection of a request that exceeds a limit.
 http_response overloaded_response(const std::string& text);
+/// Logs that a client of `user` was closed, because `holders` have exceeded `limit` bytes.
+void log_eviction(const node_context* node, log_limiter& logged, const std::string& user,
+                  const char* holders, std::size_t limit);
 
 /// The connections of one server. Thread-safe.
 class http_connection_table {
@@ -44,9 +47,9 @@ class http_connection_table {
   /// held, to have the connection closed.
   handle add(std::function<void()> closer, phase state);
   void remove(handle connection);
-  /// Records the activity of `connection`, and closes other connections if a limit is exceeded.
-  /// Returns false if the table has closed `connection`.
-  bool update(handle connection, phase state, std::size_t bytes);
+  /// Records the activity of `connection`, which holds no body any more, and closes other
+  /// connections if a limit is exceeded.
+  void update(handle connection, phase state);
   /// Closes up to `limit` connections that are idle or reading, the least recently active first.
   void close_idle(std::size_t limit);
 
@@ -58,18 +61,14 @@ class http_connection_table {
   std::optional<http_response> claim_share(handle connection, const std::string& name,
                                            user_role role);
 
-  /// Records that the headers of a request have arrived at `now`.
-  void start_request(handle connection, time_point now);
-  /// Returns the limit on all bodies that applies to `request`. Operators get up to twice as much,
-  /// so that clients cannot hold up a restore. A client's largest body of 1 MiB, which needs twice
-  /// its size, fits even while other buffers hold the whole pool.
-  std::size_t body_bytes_max(const http_request& request) const;
-  /// Returns true if `connection` may keep the part of the body of `request` that it has read, and
-  /// otherwise stops counting that part. Each body must leave as much of body_bytes_max() free as
-  /// the body takes, so large bodies cannot lock out smaller ones. Makes room by closing the
-  /// connections whose upload has lasted since before `stale_at`, and then the uploads of a user
-  /// who holds more than the user of `connection`.
-  bool make_room_for_body(handle connection, const http_request& request, time_point stale_at);
+  /// Counts the part of the body of `request` that `connection` has read since `started_at`. If the
+  /// part finds no room, stops counting it, and returns the response. Each body must leave as much
+  /// of body_limit() free as the body takes, so large bodies cannot lock out smaller ones. Makes
+  /// room by closing the connections whose upload has lasted since before `stale_at`, and then the
+  /// uploads of a user who holds more than the user of `connection`.
+  std::optional<http_response> admit_body(handle connection, phase state,
+                                          const http_request& request, time_point started_at,
+                                          time_point stale_at);
 
   /// Enters the phase `state` for the time that `request` spends in the handler. Returns the
   /// response if too many requests wait. Service requests leave room for probes, and for the
@@ -92,7 +91,7 @@ class http_connection_table {
     std::function<void()> closer;
     phase state = reading;
     time_point request_started_at = {};
-    std::size_t bytes = 0;
+    std::size_t bytes = 0;               ///< The size of the request's body.
     std::size_t bytes_before_login = 0;  ///< The estimated memory, while `unauthenticated`.
     user_shares::ticket share = {};      ///< Null before a login, and if the node has no users.
     user_role role = user_role::none;    ///< The role of the user of `share`.
@@ -104,6 +103,9 @@ class http_connection_table {
   std::size_t share_max() const { return user_connections_max(*account_, idle_bytes_); }
   /// Applies share_max() to `usual` connections if the node has no users, and thus no shares.
   std::size_t fit_to_account(handle connection, std::size_t usual) const;
+  /// Operators get up to twice as much, so that clients cannot hold up a restore. A client's
+  /// largest body of 1 MiB, which needs twice its size, fits even while other buffers hold the
+  /// whole pool.
   std::size_t body_limit(const http_request& request) const;
   std::optional<http_response> take_share(user_shares& shares, handle connection,
                                           const std::string& name, user_role role);
@@ -116,7 +118,6 @@ class http_connection_table {
   void evict(handle connection, const char* holders, std::size_t limit);
   /// Returns false unless another user has more than twice the uploads of the user of `connection`.
   bool evict_upload_of_other_user(handle connection, std::size_t limit);
-  void evict_largest_outputs(std::size_t limit);
   static std::string_view user_of(const entry& connection);
 
   const node_context* const node_;  ///< May be null.
@@ -129,12 +130,10 @@ class http_connection_table {
   memory_claim idle_memory_{account_, memory_use::connections};
   memory_claim login_memory_{account_, memory_use::http_logins};
   memory_claim body_memory_{account_, memory_use::http_bodies};
-  memory_claim output_memory_{account_, memory_use::http_responses};
   user_shares connection_shares_{connections_max_, "HTTP connections"};
   user_shares stream_shares_{streams_max_, "watches"};
   log_limiter logged_;
   std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
-  std::array<std::size_t, 6> bytes_{};       ///< By phase.
 };
 
 }  // namespace understudy

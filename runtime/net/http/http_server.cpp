@@ -6,14 +6,14 @@
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/kj_support.hpp"
 #include "runtime/net/http/origin_check.hpp"
-#include "runtime/net/http/request_filter.hpp"
-#include "runtime/net/http/tls_stream.hpp"
+#include "runtime/net/http/request_parser.hpp"
 #include "runtime/net/tls/tls_acceptor.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/posix/thread_clocks.hpp"
 
+#include <fmt/format.h>
+#include <kj/async-io.h>
 #include <kj/async-unix.h>
-#include <kj/compat/http.h>
 
 #include <algorithm>
 #include <array>
@@ -26,31 +26,25 @@ namespace understudy {
 
 namespace {
 
-/// The settings of a server, which outlive the server's threads.
-struct http_settings {
+/// What the threads of a server share.
+struct http_shared_state {
   std::vector<std::string> names;
   http_server::handler on_request;
   http_timeouts timeouts;
   std::atomic<bool> stopping{false};
   node_ptr node;  ///< May be null.
+  std::optional<http_connection_table> table;
+  std::optional<unsent_output_account> outputs;
 
   const user_directory* users() const {
     return node && node->current_users() ? node->users.get() : nullptr;
   }
-  /// Returns the reason for rejecting a request that another web site may have sent, or "".
-  std::string check_site(const http_request& request, bool has_allowed_origin) const {
-    if (auto reason = check_origin(request.headers, uses_tls());
-        !reason.empty() && !has_allowed_origin)
-      return reason;
-    if (uses_tls() || is_open_to_all(request) || check_host(request.headers, names).empty())
-      return {};
-    return check_host(request.headers, node && node->settings
-                                           ? node->settings->current()->parsed.http_hosts
-                                           : names);
-  }
-  http_headers cors_headers_for(const http_request& request) const {
-    if (!node || !node->settings || !request.headers.contains("Origin")) return {};
-    return cors_headers(request, node->settings->current()->parsed.http_origins);
+  /// Returns the reason for rejecting the Host header of `request`, or "".
+  std::string check_name(const http_request& request) const {
+    if (uses_tls() || is_open_to_all(request)) return {};
+    const auto reason = check_host(request.headers, names);
+    if (reason.empty() || !node || !node->settings) return reason;
+    return check_host(request.headers, node->settings->current()->parsed.http_hosts);
   }
   bool uses_tls() const { return node && node->certificates; }
   /// Names the calling thread for the metrics, and for tools such as top.
@@ -60,174 +54,189 @@ struct http_settings {
   }
 };
 
-kj::Duration to_kj_duration(std::chrono::milliseconds time) {
-  return time.count() * kj::MILLISECONDS;
-}
-
-/// The byte stream between a client's socket and KJ's server. The channel passes the input through
-/// a request_filter and enforces the deadlines for slow clients.
-class http_channel final : public kj::AsyncIoStream {
- public:
-  /// `on_input` receives the size of each piece of a request.
-  http_channel(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer, const http_timeouts& timeouts,
-               std::function<void(std::size_t)> on_input)
-      : socket_(kj::mv(socket)),
-        timer_(timer),
-        timeouts_(timeouts),
-        on_input_(std::move(on_input)) {}
-
-  const request_filter& filter() const { return filter_; }
-  /// Makes the current request the last request of the connection.
-  void end_after_request() { is_ending_ = true; }
-  bool is_ending() const { return is_ending_ || !filter_.allows_keep_alive(); }
-  /// Holds back the next write until the write after that. KJ writes the headers and the body
-  /// separately, which would double the system calls and the packets of a small response.
-  void cork() { is_corked_ = true; }
-
-  /// Blocks KJ's further output, and returns an exception that ends KJ's server without a response.
-  /// close() then sends `last_response`.
-  kj::Exception fail(std::optional<http_response> last_response = {}) {
-    if (!std::exchange(has_failed_, true)) last_response_ = std::move(last_response);
-    return {kj::Exception::Type::DISCONNECTED, __FILE__, __LINE__};
-  }
-
-  /// Reads and discards input until the client closes the connection.
-  kj::Promise<void> discard_input() {
-    return read_socket().then([this](std::size_t count) {
-      return count == 0 ? kj::Promise<void>{kj::READY_NOW} : discard_input();
-    });
-  }
-
-  /// Resolves if the client ends its input before it sends another request. Call between the end of
-  /// a request and the response. Dropping the promise loses no input.
-  kj::Promise<void> when_input_ends() {
-    if (!read_ahead_) read_ahead_ = read_socket().fork();
-    return read_ahead_->addBranch().then([](std::size_t count) {
-      return count == 0 ? kj::Promise<void>{kj::READY_NOW} : kj::Promise<void>{kj::NEVER_DONE};
-    });
-  }
-
-  /// Ends the output and waits for the client to close. Closing a socket with unread input would
-  /// cause a TCP reset, which could make the client lose the response.
-  kj::Promise<void> close() {
-    output_ = last_response_ ? serialize_http(*last_response_) : "";
-    return flush(0).then([this] {
-      shutdownWrite();
-      return discard_input().exclusiveJoin(timer_.afterDelay(to_kj_duration(timeouts_.progress)));
-    });
-  }
-
-  // KJ's server never asks for a minimum of more than one byte.
-  kj::Promise<std::size_t> tryRead(void* into, std::size_t, std::size_t size) override {
-    if (const auto count = filter_.take({static_cast<char*>(into), size})) return count;
-    if (filter_.rejection()) return fail(filter_.rejection());
-    if (filter_.is_complete()) {
-      if (is_ending()) return std::size_t{0};
-      filter_.start_next_request();
-      header_deadline_.reset();
-      return tryRead(into, 1, size);
-    }
-    return receive().then([this, into, size](std::size_t count) -> kj::Promise<std::size_t> {
-      if (count == 0) return count;
-      on_input_(count);
-      filter_.feed({buffer_.begin(), count});
-      return tryRead(into, 1, size);
-    });
-  }
-
-  kj::Promise<void> write(const void* data, std::size_t size) override {
-    const kj::ArrayPtr<const kj::byte> piece{static_cast<const kj::byte*>(data), size};
-    return write(kj::arrayPtr(&piece, 1));
-  }
-
-  kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override {
-    if (has_failed_) return fail();
-    for (const auto& piece : pieces) output_.append(piece.asChars().begin(), piece.size());
-    if (std::exchange(is_corked_, false)) return kj::READY_NOW;
-    return flush(send_without_waiting());
-  }
-
-  kj::Promise<void> whenWriteDisconnected() override { return socket_->whenWriteDisconnected(); }
-  void shutdownWrite() override { socket_->shutdownWrite(); }
-
- private:
-  static constexpr std::size_t write_bytes_max = 64u << 10;
-
-  /// Reads from the socket into `buffer_`, or continues the read of when_input_ends().
-  kj::Promise<std::size_t> read_socket() {
-    if (read_ahead_) return std::exchange(read_ahead_, std::nullopt)->addBranch();
-    return socket_->tryRead(buffer_.begin(), 1, buffer_.size());
-  }
-
-  /// Reads with the deadlines of a request. KJ's server applies the timeout between requests.
-  kj::Promise<std::size_t> receive() {
-    auto received = read_socket();
-    if (!filter_.has_started()) return received;
-    if (!header_deadline_) header_deadline_ = timer_.now() + to_kj_duration(timeouts_.header);
-    const auto deadline = filter_.is_in_body() ? timer_.now() + to_kj_duration(timeouts_.progress)
-                                               : *header_deadline_;
-    return received.exclusiveJoin(
-        timer_.atTime(deadline).then([this]() -> kj::Promise<std::size_t> {
-          return fail(http_error(408, "timed out waiting for the request"));
-        }));
-  }
-
-  /// Returns the number of bytes of `output_` that the socket has accepted immediately. Most
-  /// responses fit, and then need neither promises nor a timer. An encrypting stream has no
-  /// descriptor.
-  std::size_t send_without_waiting() {
-    const auto descriptor = socket_->getFd().orDefault(-1);
-    if (descriptor < 0) return 0;
-    const auto count = ::send(descriptor, output_.data(), output_.size(), MSG_NOSIGNAL);
-    return static_cast<std::size_t>(std::max<ssize_t>(count, 0));
-  }
-
-  /// Sends `output_` from the offset `sent`, and then frees `output_`.
-  kj::Promise<void> flush(std::size_t sent) {
-    const auto size = std::min(output_.size() - sent, write_bytes_max);
-    if (size == 0) {
-      std::string{}.swap(output_);
-      return kj::READY_NOW;
-    }
-    auto expired = timer_.afterDelay(to_kj_duration(timeouts_.progress)).then([this] {
-      return kj::Promise<void>{fail()};
-    });
-    return socket_->write(output_.data() + sent, size)
-        .exclusiveJoin(kj::mv(expired))
-        .then([this, sent, size] { return flush(sent + size); });
-  }
-
-  kj::Own<kj::AsyncIoStream> socket_;
-  kj::Timer& timer_;
-  const http_timeouts& timeouts_;
-  std::function<void(std::size_t)> on_input_;
-  kj::Array<char> buffer_ = kj::heapArray<char>(16u << 10);
-  std::optional<kj::ForkedPromise<std::size_t>> read_ahead_;
-  request_filter filter_;
-  std::optional<kj::TimePoint> header_deadline_;
-  std::string output_;
-  std::optional<http_response> last_response_;
-  bool is_ending_ = false;
-  bool is_corked_ = false;
-  bool has_failed_ = false;
+struct socket_events {
+  kj::AsyncIoContext io = start_kj_event_loop();
+  std::uint64_t arrivals = 0;  ///< How often a socket has become readable.
 };
 
-/// Returns true if the header `name` is a comma-separated list that contains `token`.
-bool has_header_token(const http_headers& headers, std::string_view name, std::string_view token) {
-  const auto header = headers.find(name);
-  for (auto rest = header == headers.end() ? "" : std::string_view{header->second};
-       !rest.empty();) {
-    const auto item = rest.substr(0, rest.find_first_of(", \t"));
-    if (equals_ignoring_case(item, token)) return true;
-    rest.remove_prefix(std::min(item.size() + 1, rest.size()));
+/// One client's socket on KJ's event loop, with its buffers and its TLS.
+///
+/// Each event starts a turn, which sends and receives one bounded piece and then calls the owner,
+/// so that no client can hold up the others. A request costs few promises, and usually no timer.
+class client_socket final : private kj::TaskSet::ErrorHandler {
+ public:
+  /// The client has the time `progress` to accept each piece of output.
+  client_socket(socket_events& events, tls_connection& client, duration progress,
+                std::function<void()> on_turn)
+      : input(std::move(client.plaintext)),
+        socket_(std::move(client.socket)),
+        tls_(std::move(client.channel)),
+        observer_(events.io.unixEventPort, socket_.get(), observer::OBSERVE_READ_WRITE),
+        timer_(events.io.provider->getTimer()),
+        progress_(progress),
+        on_turn_(std::move(on_turn)) {
+    tasks_.add(watch_input(events));
+    // After shut_down(), the input must be read to its end.
+    tasks_.add(
+        observer_.whenWriteDisconnected().then([this] { is_shut_down_ ? wake() : close(); }));
+    wake();
   }
-  return false;
-}
 
-/// The facts about a client that hold for the whole connection.
-struct http_client_identity {
-  std::string peer;
-  login certificate = {};
+  /// Resolves after close(). The owner then destroys the socket.
+  kj::Promise<void> when_closed() { return kj::mv(closed_->promise); }
+  void close() { closed_->fulfiller->fulfill(); }
+  /// Returns a function with which any thread can call close(). Only the socket's own thread may
+  /// touch a KJ promise, and the socket may be gone by the time that this thread runs.
+  std::function<void()> make_closer(std::shared_ptr<http_mailbox> own) const {
+    return [mailbox = std::move(own), closed = std::weak_ptr{closed_}] {
+      const auto close = [closed] {
+        if (const auto alive = closed.lock()) alive->fulfiller->fulfill();
+      };
+      mailbox->is_socket_thread() ? close() : mailbox->post(close);
+    };
+  }
+
+  /// Returns the time of the thread's last poll. The timers of all threads read the same clock.
+  time_point now() const {
+    return time_point{duration{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::NANOSECONDS}};
+  }
+  /// Starts another turn, after the events that are queued now.
+  void wake() {
+    if (std::exchange(is_woken_, true)) return;
+    tasks_.add(kj::evalLater([this] {
+      is_woken_ = false;
+      turn();
+    }));
+  }
+  /// Starts a turn at `time` or earlier, after which the owner must ask again. Each request moves
+  /// the deadline back, so the timer that is already set nearly always suffices.
+  void wake_by(time_point time) {
+    if (time >= alarm_at_) return;
+    alarm_at_ = time;
+    auto delay = timer_.afterDelay((time - now()).count() * kj::NANOSECONDS);
+    alarm_ = delay.then([this] { ring(); }).eagerlyEvaluate(nullptr);
+  }
+
+  void send(std::string bytes) {
+    output_ = output_.empty() ? std::move(bytes) : std::move(output_) + bytes;
+    flush();
+  }
+  /// Returns the size of the buffers for output, which are freed once everything is sent.
+  std::size_t unsent_bytes() const { return output_.size() + piece_.size(); }
+  /// Ends the output, which must have been sent. TLS's last record leaves only if there is room.
+  void shut_down() {
+    if (tls_) tls_->close(piece_);
+    if (tls_) (void)::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    piece_.clear();
+    (void)::shutdown(socket_.get(), SHUT_WR);
+    is_shut_down_ = true;
+  }
+
+  std::string input;  ///< The owner removes what it has used. Reading pauses while much is left.
+  /// The end of the socket counts even without TLS's close_notify, because HTTP detects a truncated
+  /// request by its length.
+  bool has_input_ended = false;
+
+ private:
+  using observer = kj::UnixEventPort::FdObserver;
+  static constexpr std::size_t read_bytes_max = 16u << 10;
+  static constexpr std::size_t piece_bytes_max = 64u << 10;
+
+  void taskFailed(kj::Exception&&) override { close(); }
+  bool is_open() const { return closed_->fulfiller->isWaiting(); }
+  bool can_receive() const {
+    return is_readable_ && !has_input_ended && input.size() < read_bytes_max / 2;
+  }
+
+  // All ready sockets are read before the first turn, which keeps the kernel's code and then the
+  // handler's code in the processor's caches (cohort scheduling).
+  kj::Promise<void> watch_input(socket_events& events) {
+    return observer_.whenBecomesReadable().then([this, &events] {
+      ++events.arrivals;
+      is_readable_ = true;
+      if (can_receive()) receive();
+      wake();
+      return watch_input(events);
+    });
+  }
+
+  void ring() {
+    alarm_at_ = time_point::max();
+    wake();
+  }
+
+  void turn() {
+    if (can_receive()) receive();
+    if (is_open()) flush();
+    if (is_open()) on_turn_();
+    if (!is_open()) return;
+    if (input.empty()) std::string{}.swap(input);
+    if (can_receive() || (is_writable_ && unsent_bytes() > 0)) wake();
+    if (piece_due_at_) now() < *piece_due_at_ ? wake_by(*piece_due_at_) : close();
+  }
+
+  void receive() {
+    std::array<char, read_bytes_max> buffer;
+    const auto size = buffer.size() - input.size();
+    const auto count = ::recv(socket_.get(), buffer.data(), size, 0);
+    if (count < 0) return errno == EAGAIN ? void(is_readable_ = false) : close();
+    const std::string_view bytes{buffer.data(), static_cast<std::size_t>(count)};
+    // A short read has emptied the socket, which saves the read that would fail with EAGAIN.
+    is_readable_ = bytes.size() == size || observer_.atEndHint().orDefault(true);
+    has_input_ended = bytes.empty();
+    if (!tls_) return void(input += bytes);
+    has_input_ended |= tls_->receive(bytes, input, piece_) == tls_state::closed;
+  }
+
+  /// Sends the next piece of the output, as far as the socket accepts it.
+  void flush() {
+    if (piece_.empty() && !output_.empty()) {
+      const auto next = std::string_view{output_}.substr(output_taken_, piece_bytes_max);
+      tls_ ? tls_->seal(next, piece_) : void(piece_ = next);
+      if ((output_taken_ += next.size()) == output_.size()) {
+        std::string{}.swap(output_);
+        output_taken_ = 0;
+      }
+    }
+    if (tls_ && tls_->state() == tls_state::failed) {
+      shut_down();
+      return close();
+    }
+    if (piece_.empty() || !is_writable_) return;
+    const auto count = ::send(socket_.get(), piece_.data(), piece_.size(), MSG_NOSIGNAL);
+    if (count < 0 && errno != EAGAIN) return close();
+    if (std::cmp_equal(count, piece_.size())) {
+      std::string{}.swap(piece_);
+      return piece_due_at_.reset();
+    }
+    if (!piece_due_at_) piece_due_at_ = now() + progress_;
+    if (count >= 0) return void(piece_.erase(0, static_cast<std::size_t>(count)));
+    is_writable_ = false;
+    tasks_.add(observer_.whenBecomesWritable().then([this] {
+      is_writable_ = true;
+      turn();
+    }));
+  }
+
+  const owned_socket socket_;
+  const std::unique_ptr<tls_channel> tls_;  ///< Null without TLS.
+  observer observer_;
+  kj::Timer& timer_;
+  const duration progress_;
+  const std::function<void()> on_turn_;
+  const std::shared_ptr<kj::PromiseFulfillerPair<void>> closed_ =
+      std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
+  std::string output_;
+  std::size_t output_taken_ = 0;  ///< The bytes of `output_` that have gone to `piece_`.
+  std::string piece_;             ///< The next bytes for the socket, encrypted if TLS is used.
+  std::optional<time_point> piece_due_at_;
+  bool is_readable_ = true;
+  bool is_writable_ = true;
+  bool is_woken_ = false;
+  bool is_shut_down_ = false;
+  time_point alarm_at_ = time_point::max();
+  kj::Promise<void> alarm_ = nullptr;
+  kj::TaskSet tasks_{*this};
 };
 
 /// Returns the login from the Authorization header, which takes precedence over a certificate.
@@ -270,123 +279,122 @@ std::optional<http_response> authenticate(const user_directory& users, http_requ
   return response;
 }
 
-/// Serves one client. KJ's server parses the requests and calls request() for one request at a
-/// time. The connection reads the body, calls the handler, and sends the handler's response.
-class http_connection final : private kj::HttpService, private kj::HttpServerCallbacks {
+/// Serves the requests of one client, one at a time: reads and admits a request, and then is the
+/// transport of its exchange_driver.
+class http_connection final : private exchange_transport {
  public:
-  http_connection(kj::Own<kj::AsyncIoStream> socket, kj::Timer& timer,
-                  const http_settings& settings, http_connection_table& table,
-                  std::shared_ptr<http_mailbox> mailbox, http_client_identity identity)
-      : settings_(settings),
+  http_connection(socket_events& events, tls_connection& client, http_shared_state& server,
+                  std::shared_ptr<http_mailbox> mailbox)
+      : server_(server),
+        table_(*server.table),
         mailbox_(std::move(mailbox)),
-        identity_(std::move(identity)),
-        reading_(settings.users() != nullptr ? table.unauthenticated : table.reading),
-        timer_(timer),
-        table_(table),
-        channel_(kj::mv(socket), timer, settings.timeouts,
-                 [this](std::size_t bytes) {
-                   if (!has_logged_in()) table_.count_input(entry_, bytes);
-                 }),
-        server_(timer, kj_header_table(), *this, server_settings()),
-        entry_(table.add(make_closer(), reading_)) {}
-  ~http_connection() { table_.remove(entry_); }
-
-  kj::Promise<void> run() {
-    auto served = server_.listenHttpCleanDrain(channel_).then([this](bool) {
-      std::exchange(request_, {});
-      table_.update(entry_, reading_, 0);
-      return channel_.close();
-    });
-    return served.exclusiveJoin(kj::mv(evicted_->promise));
+        peer_(peer_address_text(client.socket.get())),
+        certificate_(client.client),
+        reading_(server.users() != nullptr ? table_.unauthenticated : table_.reading),
+        socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
+        deadline_(socket_.now() + 2 * server.timeouts.header),
+        output_{socket_.make_closer(mailbox_)},
+        entry_(table_.add(output_.evict, reading_)) {}
+  ~http_connection() {
+    driver_.reset();
+    table_.remove(entry_);
   }
+
+  kj::Promise<void> when_closed() { return socket_.when_closed(); }
 
  private:
-  using phase = http_exchange::phase;
+  enum class stage {
+    fresh,       ///< The client has sent nothing yet.
+    idle,        ///< Between two requests.
+    reading,     ///< `parser_` has the beginning of a request.
+    responding,  ///< The driver is at work, or the socket has yet to send the response.
+    /// The output has ended, and the client has yet to close. Closing a socket with unread input
+    /// would cause a TCP reset, which could make the client lose the response.
+    lingering
+  };
 
-  /// Returns a function with which any thread can end run(). Only the connection's own thread may
-  /// touch a KJ promise, and the connection may have ended by the time that this thread runs.
-  std::function<void()> make_closer() const {
-    return [mailbox = mailbox_, evicted = std::weak_ptr{evicted_}] {
-      const auto close = [evicted] {
-        if (const auto alive = evicted.lock()) alive->fulfiller->fulfill();
-      };
-      mailbox->is_socket_thread() ? close() : mailbox->post(close);
-    };
+  void take_turn() {
+    if (stage_ == stage::fresh || stage_ == stage::idle) await_request();
+    if (stage_ == stage::reading) read_request();
+    if (stage_ == stage::responding) respond();
+    if (stage_ == stage::lingering && has_waited_enough()) socket_.close();
+    if (stage_ >= stage::responding && is_last_) socket_.input.clear();
+    socket_.wake_by(deadline_);
   }
 
-  kj::HttpServerSettings server_settings() {
-    kj::HttpServerSettings settings;
-    // The channel times out a request that has started. This limit is for a silent new client.
-    settings.headerTimeout = 2 * to_kj_duration(settings_.timeouts.header);
-    settings.pipelineTimeout = to_kj_duration(settings_.timeouts.idle);
-    settings.callbacks = static_cast<kj::HttpServerCallbacks&>(*this);
-    return settings;
+  bool has_waited_enough() const { return socket_.has_input_ended || socket_.now() >= deadline_; }
+
+  // -- Reading a request
+
+  void await_request() {
+    if (socket_.input.empty()) return has_waited_enough() ? shut_down() : void();
+    const auto head_due_at = socket_.now() + server_.timeouts.header;
+    deadline_ = stage_ == stage::fresh ? std::min(deadline_, head_due_at) : head_due_at;
+    parser_ = request_parser::create();
+    stage_ = stage::reading;
   }
 
-  bool shouldClose() override {
-    if (settings_.stopping) channel_.end_after_request();
-    return channel_.is_ending();
+  void read_request() {
+    std::string_view rest = socket_.input;
+    auto& parsed = *parser_;
+    const bool has_input = !rest.empty();
+    if (has_input && !has_logged_in()) table_.count_input(entry_, rest.size());
+    if (!parsed.has_head && parsed.parse_head(rest))
+      if (auto refusal = admit_head(parsed)) return refuse(std::move(*refusal));
+    const bool is_complete = parsed.parse_body(rest);
+    socket_.input.erase(0, socket_.input.size() - rest.size());
+    if (parsed.rejection) return refuse(std::move(*parsed.rejection));
+    if (has_input && parsed.has_head) {
+      count_body(parsed);
+      if (is_complete) return call_handler();
+      if (std::exchange(parsed.awaits_continue, false))
+        socket_.send("HTTP/1.1 100 Continue\r\n\r\n");
+      deadline_ = socket_.now() + server_.timeouts.progress;
+    }
+    if (socket_.has_input_ended) return socket_.close();
+    if (socket_.now() >= deadline_) refuse(http_error(408, "timed out waiting for the request"));
   }
 
-  kj::Promise<void> request(kj::HttpMethod method, kj::StringPtr target,
-                            const kj::HttpHeaders& headers, kj::AsyncInputStream& body,
-                            Response& response) override {
-    is_head_ = method == kj::HttpMethod::HEAD;
-    request_ = {is_head_ ? "GET" : kj::str(method).cStr(), "", "", {}, copy_headers(headers)};
-    if (!decode_target(target.cStr(), request_))
-      return channel_.fail(http_error(400, "the URL is malformed"));
-    cors_ = settings_.cors_headers_for(request_);
-    is_watch_ = method == kj::HttpMethod::GET && is_service_request(request_) &&
-                accepts_event_stream(request_);
+  /// Checks the client before the body is read. Returns the response if the request ends here.
+  std::optional<http_response> admit_head(request_parser& parsed) {
+    auto& request = parsed.request;
+    auto origin = check_origin(request, server_.node.get(), server_.uses_tls());
+    cors_ = std::move(origin.cors);
     // A preflight has no login, and so must not keep its connection.
-    if (method == kj::HttpMethod::OPTIONS) return channel_.fail(preflight_response(cors_));
-    request_.peer = identity_.peer;
-    request_.client = identity_.certificate;
-    if (!cors_.empty() && !check_origin(request_.headers, settings_.uses_tls()).empty())
-      drop_ambient_login(request_);
-    if (const auto* users = settings_.users())
-      if (auto refusal = log_in(*users)) return channel_.fail(for_client(std::move(*refusal)));
-    if (!has_logged_in()) channel_.end_after_request();
-    request_.headers.erase("Authorization");
-    if (has_header_token(request_.headers, "Connection", "close")) channel_.end_after_request();
-    exchange_ = std::make_shared<http_exchange>();
-    table_.start_request(entry_, now());
-    is_body_discarded_ = false;
-    auto served =
-        expects_continue()
-            ? send_continue().then([this, &body, &response] { return read_body(body, response); })
-            : read_body(body, response);
-    return served.attach(kj::defer([this] {
-      std::exchange(exchange_, nullptr)->close();
-      std::string{}.swap(outgoing_);
-      table_.update(entry_, reading_, 0);
-    }));
-  }
-
-  /// Sets the client of `request_`, and counts the connection against the user's share. Returns the
-  /// response if the request is refused. A probe is never refused, and counts against no share.
-  std::optional<http_response> log_in(const user_directory& users) {
-    if (is_open_to_all(request_)) {
-      request_.client = login_of(*users.current(), request_).value_or(login{});
-      return std::nullopt;
-    }
-    if (auto refusal = authenticate(users, request_)) return refusal;
-    if (user_ != request_.client.user) {
-      const auto table = users.current();
-      const auto* rights = table->find(request_.client);
-      const auto role = rights != nullptr ? rights->role : user_role::none;
-      if (auto refusal = table_.claim_share(entry_, request_.client.user, role)) return refusal;
-      user_ = request_.client.user;
-    }
-    reading_ = table_.reading;
+    if (request.method == "OPTIONS") return origin.response;
+    request.peer = peer_;
+    request.client = certificate_;
+    if (origin.is_foreign && !cors_.empty()) drop_ambient_login(request);
+    if (const auto* users = server_.users())
+      if (auto refusal = log_in(*users, request))
+        return for_browser(std::move(*refusal), cors_, parsed.is_watch);
+    request.headers.erase("Authorization");
+    refusal_ = std::move(origin.response);
+    if (const auto reason = server_.check_name(request); !refusal_ && !reason.empty())
+      refusal_ = http_error(403, reason);
+    is_last_ = !parsed.allows_keep_alive || !has_logged_in();
+    body_started_at_ = socket_.now();
     return std::nullopt;
   }
 
-  /// Adds the CORS headers, and keeps a temporary failure from ending a watch.
-  http_response for_client(http_response response) const {
-    if (is_watch_ && response.status == 503) response = stale_stream_response(response.body);
-    response.headers.insert(cors_.begin(), cors_.end());
-    return response;
+  /// Sets the client of `request`, and counts the connection against the user's share. Returns the
+  /// response if the request is refused. A probe is never refused, and counts against no share.
+  std::optional<http_response> log_in(const user_directory& users, http_request& request) {
+    if (is_open_to_all(request)) {
+      request.client = login_of(*users.current(), request).value_or(login{});
+      return std::nullopt;
+    }
+    if (auto refusal = authenticate(users, request)) return refusal;
+    if (!has_share_ || output_.user != request.client.user) {
+      const auto table = users.current();
+      const auto* rights = table->find(request.client);
+      const auto role = rights != nullptr ? rights->role : user_role::none;
+      if (auto refusal = table_.claim_share(entry_, request.client.user, role)) return refusal;
+      output_.user = request.client.user;
+      has_share_ = true;
+    }
+    reading_ = table_.reading;
+    return std::nullopt;
   }
 
   /// Returns false if the node has users and the client has sent only a probe so far.
@@ -397,221 +405,117 @@ class http_connection final : private kj::HttpService, private kj::HttpServerCal
     return has_logged_in() ? state : reading_;
   }
 
-  /// Returns the time of the thread's last poll. The timers of all threads read the same clock.
-  time_point now() const {
-    return time_point{duration{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::NANOSECONDS}};
+  /// Discards a body that finds no room.
+  void count_body(request_parser& parsed) {
+    const auto stale_at = socket_.now() - server_.timeouts.progress;
+    auto refusal = table_.admit_body(entry_, reading_, parsed.request, body_started_at_, stale_at);
+    if (!refusal) return;
+    if (!refusal_) refusal_ = std::move(refusal);
+    parsed.discards_body = true;
+    std::string{}.swap(parsed.request.body);
   }
 
-  /// Returns true if the client waits for "100 Continue" before sending the body.
-  bool expects_continue() const {
-    return channel_.filter().awaits_body() && !channel_.filter().is_http_1_0() &&
-           has_header_token(request_.headers, "Expect", "100-continue");
-  }
-
-  kj::Promise<void> send_continue() {
-    constexpr std::string_view text = "HTTP/1.1 100 Continue\r\n\r\n";
-    return channel_.write(text.data(), text.size());
-  }
-
-  /// Reads the rest of the body, and then calls the handler and sends the response.
-  kj::Promise<void> read_body(kj::AsyncInputStream& body, Response& out) {
-    return body.tryRead(buffer_.begin(), 1, buffer_.size())
-        .then([this, &body, &out](std::size_t count) -> kj::Promise<void> {
-          // A GET may come without a login, so the handler learns only that it has a body.
-          if (request_.method != "POST" && count > 0) request_.body = "...";
-          if (request_.method == "POST" && !is_body_discarded_)
-            request_.body.append(buffer_.begin(), count);
-          if (!table_.update(entry_, reading_, request_.body.size())) return channel_.fail();
-          if (count > 0) discard_body_if_too_large();
-          if (count > 0 && body.tryGetLength().orDefault(1) > 0) return read_body(body, out);
-          call_handler();
-          return await_response(out);
-        });
-  }
-
-  void discard_body_if_too_large() {
-    if (table_.make_room_for_body(entry_, request_, now() - settings_.timeouts.progress)) return;
-    is_body_discarded_ = true;
-    std::string{}.swap(request_.body);
+  /// Sends `response` to a request that has not been read to its end, and ends the connection.
+  void refuse(http_response response) {
+    is_last_ = true;
+    stage_ = stage::responding;
+    table_.update(entry_, reading_);
+    parser_.reset();
+    socket_.send(serialize_http(response));
   }
 
   void call_handler() {
-    auto request = std::move(request_);
-    const http_reply reply{mailbox_, exchange_};
-    if (const auto reason = settings_.check_site(request, !cors_.empty()); !reason.empty())
-      return reply.send(http_error(403, reason));
-    if (is_body_discarded_)
-      return reply.send(
-          overloaded_response("the request bodies at this node have reached their limit of " +
-                              std::to_string(table_.body_bytes_max(request) >> 20) +
-                              " MiB; retry later, or raise memory_max"));
-    if (auto refusal = table_.admit_request(entry_, request, phase_for(table_.waiting)))
-      return reply.send(std::move(*refusal));
-    reply.run([&] { settings_.on_request(std::move(request), reply); });
+    stage_ = stage::responding;
+    const auto parsed = std::move(parser_);
+    auto& request = parsed->request;
+    form_ = {parsed->is_head, parsed->is_watch, parsed->is_http_1_0};
+    if (!refusal_) refusal_ = table_.admit_request(entry_, request, phase_for(table_.waiting));
+    if (refusal_) return send_response(*std::exchange(refusal_, std::nullopt));
+    driver_.emplace(static_cast<exchange_transport&>(*this), *server_.outputs, output_);
+    driver_->start(server_.on_request, std::move(request), mailbox_);
   }
 
-  /// Resolves when the handler changes the exchange.
-  kj::Promise<void> next_change() {
-    auto change = kj::newPromiseAndFulfiller<void>();
-    on_change_ = kj::mv(change.fulfiller);
-    exchange_->on_change = [this] { on_exchange_changed(); };
-    return kj::mv(change.promise);
+  // -- Sending the response
+
+  void respond() {
+    if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended);
+    deadline_ = driver_ ? driver_->due_at() : time_point::max();
+    if ((driver_ && !driver_->has_ended()) || socket_.unsent_bytes() > 0) return;
+    driver_.reset();
+    table_.update(entry_, reading_);
+    if (is_last_) return shut_down();
+    stage_ = stage::idle;
+    deadline_ = socket_.now() + server_.timeouts.idle;
+    if (!socket_.input.empty() || socket_.has_input_ended) socket_.wake();
   }
 
-  void on_exchange_changed() {
-    if (on_change_.get() != nullptr) on_change_->fulfill();
-    if (is_stream_) count_stream_bytes();
+  void shut_down() {
+    socket_.shut_down();
+    is_last_ = true;
+    stage_ = stage::lingering;
+    deadline_ = socket_.now() + server_.timeouts.progress;
   }
 
-  /// Counts the chunks that wait, and the chunks that are being sent with the channel's copy.
-  void count_stream_bytes() {
-    std::unique_lock lock{exchange_->mutex};
-    const auto waiting = exchange_->chunks.size();
-    lock.unlock();
-    table_.update(entry_, table_.streaming, waiting + 2 * outgoing_.size());
+  void wake() override { socket_.wake(); }
+  std::size_t unsent_bytes() const override { return socket_.unsent_bytes(); }
+
+  std::optional<http_response> admit_long_lived(bool is_stream) override {
+    if (!is_stream && !table_.is_crowding_out_requests(entry_)) return std::nullopt;
+    auto refusal = is_stream_ ? std::nullopt : table_.admit_stream(entry_);
+    is_stream_ = !refusal;
+    is_last_ |= is_stream || is_stream_;
+    return refusal;
   }
 
-  /// Makes the fallback the response, unless the handler has responded.
-  void use_fallback() {
-    const std::lock_guard lock{exchange_->mutex};
-    if (exchange_->state == phase::waiting) exchange_->state = phase::responded;
+  void send_response(http_response response) override {
+    response = for_browser(std::move(response), cors_, form_.is_watch);
+    is_last_ |= server_.stopping;
+    auto bytes = serialize_http_head(
+        response, fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "",
+                              response.body.size()));
+    if (!form_.is_head) bytes += response.body;
+    socket_.send(std::move(bytes));
+    if (!is_stream_ && unsent_bytes() > 0) table_.update(entry_, phase_for(table_.responding));
   }
 
-  /// Resolves after `timeout`, and meanwhile tells the handler if the client disconnects. The watch
-  /// costs a system call, so it starts only when a request has waited unusually long.
-  kj::Promise<void> watch_client_for(std::chrono::milliseconds timeout) {
-    constexpr std::chrono::milliseconds unwatched{100};
-    if (!exchange_->on_disconnect || timeout <= unwatched)
-      return timer_.afterDelay(to_kj_duration(timeout));
-    return timer_.afterDelay(to_kj_duration(unwatched)).then([this, rest = timeout - unwatched] {
-      auto left = channel_.when_input_ends().then([this] {
-        exchange_->abandon();  // The client may still read, so the response is sent in any case.
-        return kj::Promise<void>{kj::NEVER_DONE};
-      });
-      return timer_.afterDelay(to_kj_duration(rest)).exclusiveJoin(kj::mv(left));
-    });
+  // An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
+  bool start_stream(http_response head) override {
+    const std::string coding = form_.is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
+    head = for_browser(std::move(head), cors_, form_.is_watch);
+    socket_.send(serialize_http_head(head, "Connection: close\r\n" + coding));
+    return !form_.is_head;
   }
 
-  /// Counts the connection as a stream until its end. Returns the response if there is no room.
-  std::optional<http_response> become_stream() {
-    if (auto refusal = table_.admit_stream(entry_)) return refusal;
-    is_stream_ = true;
-    channel_.end_after_request();
-    return std::nullopt;
+  // Without the last, empty chunk, the client sees that the stream is truncated.
+  void send_chunks(std::string chunks, http_exchange::phase state) override {
+    if (form_.is_http_1_0) return socket_.send(std::move(chunks));
+    if (!chunks.empty()) chunks.insert(0, fmt::format("{:x}\r\n", chunks.size())).append("\r\n");
+    if (state == http_exchange::phase::finished) chunks += "0\r\n\r\n";
+    socket_.send(std::move(chunks));
   }
 
-  /// Counts a long poll as a stream if many requests wait. Returns false if there is no room.
-  bool make_room_for_long_poll() {
-    return !table_.is_crowding_out_requests(entry_) || !become_stream();
-  }
-
-  kj::Promise<void> await_response(Response& out) {
-    std::unique_lock lock{exchange_->mutex};
-    if (exchange_->state == phase::waiting && exchange_->is_long_poll && !make_room_for_long_poll())
-      exchange_->state = phase::responded;
-    if (exchange_->state == phase::waiting) {
-      auto changed = next_change();
-      if (const auto timeout = exchange_->fallback_timeout)
-        changed =
-            changed.exclusiveJoin(watch_client_for(*timeout).then([this] { use_fallback(); }));
-      return changed.then([this, &out] { return await_response(out); });
-    }
-    const bool is_complete = exchange_->state == phase::responded;
-    auto response = for_client(std::move(exchange_->response));
-    lock.unlock();
-    // The channel copies the body.
-    table_.update(entry_, phase_for(is_stream_ ? table_.streaming : table_.responding),
-                  2 * response.body.size());
-    return is_complete ? send_response(std::move(response), out) : send_stream(response, out);
-  }
-
-  static kj::Own<kj::AsyncOutputStream> send_head(const http_response& response, Response& out,
-                                                  kj::Maybe<std::uint64_t> body_size) {
-    return out.send(static_cast<unsigned>(response.status), reason_phrase(response.status),
-                    kj_headers_of(response), body_size);
-  }
-
-  kj::Promise<void> send_response(http_response response, Response& out) {
-    auto body = send_head(response, out, response.body.size());
-    if (is_head_ || response.body.empty()) return kj::READY_NOW;
-    channel_.cork();
-    outgoing_ = std::move(response.body);
-    auto sent = body->write(outgoing_.data(), outgoing_.size());
-    return sent.attach(kj::mv(body));
-  }
-
-  kj::Promise<void> send_stream(const http_response& head, Response& out) {
-    if (auto refusal = become_stream()) return channel_.fail(for_client(std::move(*refusal)));
-    exchange_->on_change = [this] { on_exchange_changed(); };
-    // Only a read detects that the client has left while the stream has nothing to send.
-    const auto until_client_leaves = [this](kj::Promise<void> sent) {
-      return sent.exclusiveJoin(
-          channel_.discard_input().then([this] { return kj::Promise<void>{channel_.fail()}; }));
-    };
-    if (channel_.filter().is_http_1_0()) return until_client_leaves(send_without_chunks(head));
-    auto body = send_head(head, out, nullptr);
-    if (is_head_) return kj::READY_NOW;
-    auto sent = until_client_leaves(send_chunks(*body));
-    return sent.attach(kj::mv(body));
-  }
-
-  /// Sends a stream whose end is the end of the connection (RFC 9112, 6.3). The bytes bypass KJ's
-  /// server, which knows only the chunked encoding.
-  kj::Promise<void> send_without_chunks(const http_response& head) {
-    auto headers = kj_headers_of(head);
-    headers.set(kj::HttpHeaderId::CONNECTION, "close");
-    const auto text =
-        headers.serializeResponse(static_cast<unsigned>(head.status), reason_phrase(head.status));
-    return channel_.write(text.begin(), text.size())
-        .then(
-            [this] { return is_head_ ? kj::Promise<void>{kj::READY_NOW} : send_chunks(channel_); })
-        .then([this] { return kj::Promise<void>{channel_.fail()}; });
-  }
-
-  // Destroying `body` writes the last chunk, which marks the response as complete. The channel
-  // blocks that write after a failure.
-  kj::Promise<void> send_chunks(kj::AsyncOutputStream& body) {
-    std::unique_lock lock{exchange_->mutex};
-    auto chunks = std::exchange(exchange_->chunks, {});
-    const auto state = exchange_->state;
-    lock.unlock();
-    // then() would keep a reference to a named lambda, so the lambda is moved.
-    auto send_more = [this, &body] { return send_chunks(body); };
-    outgoing_.swap(chunks);
-    count_stream_bytes();
-    if (outgoing_.empty() && state == phase::streaming)
-      return next_change().then(kj::mv(send_more));
-    if (outgoing_.empty())
-      return state == phase::finished ? kj::Promise<void>{kj::READY_NOW} : channel_.fail();
-    // The callback is set before the stream starts, and is reset only on this thread.
-    if (state == phase::streaming && outgoing_.size() >= http_reply::stream_buffer_bytes &&
-        exchange_->on_stream_state)
-      exchange_->on_stream_state(http_stream_state::open);
-    return body.write(outgoing_.data(), outgoing_.size()).then(kj::mv(send_more));
-  }
-
-  const http_settings& settings_;
+  http_shared_state& server_;
+  http_connection_table& table_;
   const std::shared_ptr<http_mailbox> mailbox_;  ///< The mailbox of the connection's thread.
-  const http_client_identity identity_;
+  const std::string peer_;
+  const login certificate_;
   /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
   http_connection_table::phase reading_;
-  std::optional<std::string> user_;  ///< The user whose share the connection uses.
-  kj::Timer& timer_;
-  http_connection_table& table_;
-  const std::shared_ptr<kj::PromiseFulfillerPair<void>> evicted_ =
-      std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
-  http_channel channel_;
-  kj::HttpServer server_;
-  kj::Array<char> buffer_ = kj::heapArray<char>(4u << 10);
-  http_request request_;
-  http_headers cors_;  ///< The CORS headers for the response to the current request.
-  bool is_head_ = false;
-  bool is_watch_ = false;
-  bool is_stream_ = false;          ///< True once the table counts the connection as a stream.
-  bool is_body_discarded_ = false;  ///< True if the current request's body has found no room.
-  std::string outgoing_;            ///< The part of the response body that is being written.
-  std::shared_ptr<http_exchange> exchange_;
-  kj::Own<kj::PromiseFulfiller<void>> on_change_;
+  client_socket socket_;
+  stage stage_ = stage::fresh;
+  time_point deadline_;  ///< The end of the current wait.
+  time_point body_started_at_;
+  unsent_output_account::holder output_;  ///< Also names the user whose share the connection uses.
+  bool has_share_ = false;
+  bool is_last_ = false;    ///< True if the connection ends after the current request.
+  bool is_stream_ = false;  ///< True once the table counts the connection as a stream.
+  std::unique_ptr<request_parser> parser_;
+  std::optional<http_response> refusal_;  ///< The response that waits for the end of the body.
+  http_headers cors_;
+  struct {
+    bool is_head, is_watch, is_http_1_0;
+  } form_{};  ///< What the current request says about the form of its response.
+  std::optional<exchange_driver> driver_;
   /// Declared last, so that an exception in the constructor leaves no entry behind.
   const http_connection_table::handle entry_;
 };
@@ -665,9 +569,8 @@ class connection_dispatcher {
 /// The event loop of one socket thread. The loop serves its connections and runs the posted jobs.
 class http_loop final : private kj::TaskSet::ErrorHandler {
  public:
-  http_loop(const http_settings& settings, http_connection_table& table,
-            connection_dispatcher& dispatcher, socket_thread& own)
-      : settings_(settings), table_(table), dispatcher_(dispatcher), mailbox_(own.mailbox) {
+  http_loop(http_shared_state& server, connection_dispatcher& dispatcher, socket_thread& own)
+      : server_(server), table_(*server.table), dispatcher_(dispatcher), mailbox_(own.mailbox) {
     own.adopt = [this](tls_connection& client) { serve(client); };
     // Poll the sockets and the timers even if one fast client always has more input. A new
     // connection needs several polls, and an event of an upload decrypts and copies kilobytes.
@@ -684,13 +587,12 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       auto forever = accept_forever(each.get(), *backlog);
       accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
     }
-    while (!settings_.stopping) {
+    while (!server_.stopping) {
       auto woken = wakeup.whenBecomesReadable();
       mailbox_->run_posted();
-      if (settings_.stopping) break;
+      if (server_.stopping) break;
       woken.wait(io_.waitScope);
-      // Serve the sockets that are ready before the jobs run, so that batches are large.
-      kj::evalLast([] {}).exclusiveJoin(timer_.afterDelay(kj::MILLISECONDS)).wait(io_.waitScope);
+      serve_ready_sockets();
     }
     accepting.clear();
     const auto deadline = timer_.now() + kj::SECONDS;
@@ -703,6 +605,17 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
  private:
   using observer = kj::UnixEventPort::FdObserver;
+
+  /// Lets the jobs wait while requests keep arriving, but at most for one tick of KJ's timer. The
+  /// handler then submits larger batches, which cost all threads and nodes less for each request.
+  void serve_ready_sockets() {
+    const auto deadline = timer_.now() + kj::MILLISECONDS;
+    for (auto seen = events_.arrivals - 1; seen != events_.arrivals && timer_.now() < deadline;) {
+      seen = events_.arrivals;
+      io_.unixEventPort.poll();
+      kj::evalLast([] {}).exclusiveJoin(timer_.atTime(deadline)).wait(io_.waitScope);
+    }
+  }
 
   kj::Promise<void> accept_forever(int listener, observer& backlog) {
     return kj::evalLater([this, listener, &backlog] { return accept(listener, backlog); })
@@ -732,38 +645,29 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
   /// Starts to serve a new connection.
   void serve(tls_connection& client) {
-    using provider = kj::LowLevelAsyncIoProvider;
-    http_client_identity identity{peer_address_text(client.socket.get()), client.client};
-    auto socket =
-        io_.lowLevelProvider->wrapSocketFd(kj::AutoCloseFd{client.socket.release()},
-                                           provider::ALREADY_NONBLOCK | provider::ALREADY_CLOEXEC);
-    if (client.channel)
-      socket = kj::heap<tls_stream>(kj::mv(socket), std::move(client.channel),
-                                    std::move(client.plaintext));
-    auto connection = kj::heap<http_connection>(kj::mv(socket), timer_, settings_, table_, mailbox_,
-                                                std::move(identity));
-    auto served = connection->run();
+    auto connection = kj::heap<http_connection>(events_, client, server_, mailbox_);
+    auto served = connection->when_closed();
     connections_.add(served.attach(kj::mv(connection)));
   }
 
   /// Ignores an I/O error, which has closed the affected connection.
   void taskFailed(kj::Exception&&) override {}
 
-  const http_settings& settings_;
+  http_shared_state& server_;
   http_connection_table& table_;
   connection_dispatcher& dispatcher_;
   const std::shared_ptr<http_mailbox> mailbox_;
-  kj::AsyncIoContext io_ = start_kj_event_loop();
+  socket_events events_;
+  kj::AsyncIoContext& io_ = events_.io;
   kj::Timer& timer_ = io_.provider->getTimer();
   kj::TaskSet connections_{*this};
 };
 
 }  // namespace
 
-struct http_server::impl : http_settings {
+struct http_server::impl : http_shared_state {
   std::vector<owned_socket> listeners;  ///< Move to `tls`, or to the first socket thread.
   std::uint16_t port = 0;
-  std::optional<http_connection_table> table;
   std::vector<socket_thread> threads;  ///< The first mailbox also has the jobs of `worker`.
   std::optional<connection_dispatcher> dispatcher;
   std::optional<tls_acceptor> tls;
@@ -797,6 +701,8 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
   server.on_request = std::move(on_request);
   server.timeouts = timeouts;
   server.table.emplace(server.node.get());
+  server.outputs.emplace(server.node.get(), memory_use::http_responses, &memory_claim::limit,
+                         "the unsent responses");
   const auto first = std::make_shared<http_mailbox>();
   server.threads.push_back({first});
   while (server.threads.size() < threads)
@@ -818,7 +724,7 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
     server.threads[i].handle =
         std::thread{[&server, i, listeners = std::exchange(server.listeners, {})] {
           server.name_this_thread("http_" + std::to_string(i));
-          http_loop{server, *server.table, *server.dispatcher, server.threads[i]}.run(listeners);
+          http_loop{server, *server.dispatcher, server.threads[i]}.run(listeners);
         }};
 }
 

@@ -7,21 +7,6 @@
 
 namespace understudy {
 
-namespace {
-
-kj::HttpHeaders to_kj_headers(const http_headers& headers) {
-  kj::HttpHeaders converted{kj_header_table()};
-  for (const auto& [name, value] : headers) {
-    auto text = kj::heapString(value.data(), value.size());
-    for (auto& c : text)
-      if (static_cast<unsigned char>(c) < 0x20) c = ' ';
-    converted.add(kj::heapString(name.c_str()), kj::mv(text));
-  }
-  return converted;
-}
-
-}  // namespace
-
 // KJ makes the whole process ignore SIGPIPE, but a command such as `kv status | head` relies on the
 // signal to terminate.
 kj::AsyncIoContext start_kj_event_loop() {
@@ -42,31 +27,27 @@ const kj::HttpHeaderTable& kj_header_table() {
   return table;
 }
 
-kj::HttpHeaders kj_headers_of(const http_response& response) {
-  auto headers = to_kj_headers(response.headers);
-  headers.set(kj::HttpHeaderId::CONTENT_TYPE, kj::heapString(response.content_type.c_str()));
-  return headers;
-}
-
 kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& host) {
-  auto headers = to_kj_headers(request.headers);
+  kj::HttpHeaders headers{kj_header_table()};
+  for (const auto& [name, value] : request.headers) {
+    auto text = kj::heapString(value.data(), value.size());
+    for (auto& c : text)
+      if (static_cast<unsigned char>(c) < 0x20) c = ' ';
+    headers.add(kj::heapString(name.c_str()), kj::mv(text));
+  }
   headers.set(kj::HttpHeaderId::HOST, kj::heapString(host.c_str()));
   if (request.method == "POST") headers.set(kj::HttpHeaderId::CONTENT_TYPE, "application/json");
   return headers;
 }
 
-http_headers copy_headers(const kj::HttpHeaders& headers) {
+http_response make_response_head(unsigned status, const kj::HttpHeaders& headers) {
   http_headers copy;
   headers.forEach([&](kj::StringPtr name, kj::StringPtr value) {
     const auto [at, added] = copy.try_emplace(name.cStr(), value.cStr());
     if (!added) at->second.append(", ").append(value.cStr());
   });
-  return copy;
-}
-
-http_response make_response_head(unsigned status, const kj::HttpHeaders& headers) {
   const auto type = headers.get(kj::HttpHeaderId::CONTENT_TYPE).orDefault("");
-  return {static_cast<int>(status), "", type.cStr(), copy_headers(headers)};
+  return {static_cast<int>(status), "", type.cStr(), std::move(copy)};
 }
 
 }  // namespace understudy

@@ -19,15 +19,11 @@ kj::AsyncIoContext start_kj_event_loop();
 /// Returns the table of the headers that KJ itself interprets.
 const kj::HttpHeaderTable& kj_header_table();
 
-/// Returns the headers of `response`, including Content-Type. Control characters in a value become
-/// spaces, because a line break would start a new header.
-kj::HttpHeaders kj_headers_of(const http_response& response);
-/// Returns the headers of `request`, with `host` as the value of the Host header.
+/// Returns the headers of `request`, with `host` as the value of the Host header. Control
+/// characters in a value become spaces, because a line break would start a new header.
 kj::HttpHeaders kj_headers_of(const http_request& request, const std::string& host);
 
-/// Copies `headers`. The values of a repeated header are joined with a comma.
-http_headers copy_headers(const kj::HttpHeaders& headers);
-/// Builds a response that has no body yet.
+/// Builds a response that has no body yet. The values of a repeated header are joined with a comma.
 http_response make_response_head(unsigned status, const kj::HttpHeaders& headers);
 
 }  // namespace understudy

@@ -1,7 +1,8 @@
 #include "runtime/net/http/local_exchange.hpp"
 
 #include "runtime/net/http/entity_path.hpp"
-#include "runtime/net/http/request_filter.hpp"
+#include "runtime/net/http/origin_check.hpp"
+#include "runtime/net/http/request_parser.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -10,27 +11,29 @@ namespace understudy {
 
 namespace {
 
-/// Returns the response with which the node's port would refuse the head of `input`.
-std::optional<http_response> check_head(const local_request& input) {
+/// Passes the head of `input` to `parser`, as the node's port would. Returns the response if the
+/// request is invalid.
+std::optional<http_response> parse_head(const local_request& input, request_parser& parser) {
   auto head = input.method + ' ' + input.target + " HTTP/1.1\r\n";
   std::ptrdiff_t lines = 1;
   for (const auto& [name, value] : input.headers) {
-    // The program's server has already decoded the body.
-    if (equals_ignoring_case(name, "Content-Length") ||
+    // The program's server has already decoded the body, and the pseudo-headers of HTTP/2.
+    if (name.starts_with(':') || equals_ignoring_case(name, "Content-Length") ||
         equals_ignoring_case(name, "Transfer-Encoding"))
       continue;
     // The program often passes on all headers, so these come from the end user.
     if (equals_ignoring_case(name, caller_header) || equals_ignoring_case(name, groups_header))
       return http_failure(403, "rejected", "notPermitted",
                           "the server determines the caller; omit the header " + name);
+    if (name.find(':') != name.npos) return http_error(400, "a header is malformed");
     head.append(name).append(": ").append(value).append("\r\n");
     ++lines;
   }
   if (std::ranges::count(head, '\n') != lines)
     return http_error(400, "the URL or a header contains a line break");
-  request_filter filter;
-  filter.feed(head + "Content-Length: " + std::to_string(input.body.size()) + "\r\n\r\n");
-  return filter.rejection();
+  head += "Content-Length: " + std::to_string(input.body.size()) + "\r\n\r\n";
+  std::string_view rest = head;
+  return parser.parse_head(rest) ? std::nullopt : parser.rejection;
 }
 
 }  // namespace
@@ -41,23 +44,17 @@ std::optional<http_request> local_exchange::parse(local_request input) {
     return std::nullopt;
   };
   is_head_ = input.method == "HEAD";
-  if (auto refusal = check_head(input)) return refuse(std::move(*refusal));
-  http_request request{.method = is_head_ ? "GET" : input.method,
-                       .path = {},
-                       .body = std::move(input.body),
-                       .peer = "program",
-                       .is_from_program = true};
-  for (const auto& [name, value] : input.headers)
-    if (const auto [at, is_new] = request.headers.try_emplace(name, value); !is_new)
-      at->second.append(", ").append(value);
+  const auto parser = request_parser::create();
+  if (auto refusal = parse_head(input, *parser)) return refuse(std::move(*refusal));
+  auto request = std::move(parser->request);
+  request.body = request.method == "POST" || input.body.empty() ? std::move(input.body) : "...";
+  request.peer = "program";
+  request.is_from_program = true;
   request.headers.erase("Authorization");
-  if (request.method != "POST" && !request.body.empty()) request.body = "...";
-  if (!decode_target(input.target.c_str(), request))
-    return refuse(http_error(400, "the URL is malformed"));
   if (input.caller)
     if (const auto named = name_caller(request, *input.caller); !named)
       return refuse(http_error(400, named.error().text));
-  is_watch_ = input.method == "GET" && is_service_request(request) && accepts_event_stream(request);
+  is_watch_ = parser->is_watch;
   return request;
 }
 
@@ -70,8 +67,7 @@ void local_exchange::connect(std::function<void()> wake_server, http_headers hea
 
 void local_exchange::respond(http_response response, bool is_stream,
                              std::shared_ptr<const void> ticket) {
-  if (is_watch_ && response.status == 503) response = stale_stream_response(response.body);
-  response.headers.insert(added_headers_.begin(), added_headers_.end());
+  response = for_browser(std::move(response), added_headers_, is_watch_);
   if (is_head_) response.body.clear();
   std::unique_lock lock{mutex_};
   response_ = std::move(response);

@@ -41,6 +41,7 @@ class local_exchange {
   /// Sets the function that tells the server of a cancellation, and of room for more chunks. Adds
   /// `headers` to any response. Call before the program gets the exchange.
   void connect(std::function<void()> wake_server, http_headers headers);
+  void wake_server() const { wake_server_(); }
   /// Sets the response, which is complete unless `is_stream` is true. Call exactly once. The
   /// exchange keeps `ticket` until the program takes the response, or cancels.
   void respond(http_response response, bool is_stream = false,

@@ -1,17 +1,15 @@
 #include "runtime/net/http/local_http_server.hpp"
 
-#include "runtime/cluster/node_settings.hpp"
-#include "runtime/net/connection_limits.hpp"
 #include "runtime/net/http/entity_path.hpp"
+#include "runtime/net/http/http_connection_table.hpp"
 #include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/origin_check.hpp"
-#include "runtime/net/log_limiter.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/memory_limit.hpp"
 #include "runtime/posix/quiet_thread.hpp"
 
+#include <climits>
 #include <poll.h>
-#include <set>
 #include <sys/eventfd.h>
 
 namespace understudy {
@@ -20,10 +18,6 @@ namespace {
 
 /// The memory of one request with a small body. The head of a request may have this size.
 constexpr std::size_t local_request_bytes = 16u << 10;
-
-http_response overloaded_local_response(const std::string& text) {
-  return http_failure(503, "rejected", "overloaded", text);
-}
 
 /// Returns the limit of one of the three kinds of buffers: bodies, responses and events. The kinds
 /// share one memory_use, and none may take all of it.
@@ -109,260 +103,154 @@ http_response not_serving_response() {
   return http_failure(503, "rejected", "stopping", "the node is not serving");
 }
 
-class local_http_server::loop {
- public:
-  loop(http_server::handler on_request, node_ptr node)
-      : on_request_(std::move(on_request)), node_(std::move(node)) {
-    worker_ = start_thread_without_signals([this] { mailbox_->run_worker(); });
-    thread_ = start_thread_without_signals([this] { run(); });
-  }
-  ~loop() {
-    drain();
-    worker_.join();
-  }
-
-  void submit(http_request request, std::shared_ptr<local_exchange> client) {
-    const auto id = ++last_id_;
-    const auto cors = node_->settings && request.headers.contains("Origin")
-                          ? cors_headers(request, node_->settings->current()->parsed.http_origins)
-                          : http_headers{};
-    // Only a running loop runs the jobs of the mailbox, so the exchange may outlive the loop.
-    client->connect([this, mailbox = mailbox_, id] { mailbox->post([this, id] { update(id); }); },
-                    cors);
-    if (request.method == "OPTIONS") return client->respond(preflight_response(cors));
-    if (const auto reason = check_origin(request.headers, /*uses_tls=*/false);
-        !reason.empty() && cors.empty())
-      return client->respond(http_error(403, reason));
-    const auto named = request.headers.find(caller_header);
-    entry added{client, named == request.headers.end() ? "" : named->second};
-    auto ticket = account_->admit(added.user, request.body.size());
-    if (!ticket) return client->respond(overloaded_local_response(ticket.error().text));
-    *added.ticket = std::move(*ticket);
-    std::unique_lock lock{mutex_};
-    if (!is_stopping_)
-      return mailbox_->post(
-          [this, id, added, admitted = std::make_shared<http_request>(std::move(request))] {
-            start(id, added, std::move(*admitted));
-          });
-    lock.unlock();
-    client->respond(not_serving_response());
-  }
-
-  void drain() {
-    stop();
-    std::call_once(is_joined_, [this] { thread_.join(); });
-  }
-
-  void stop() {
-    const std::lock_guard lock{mutex_};
-    if (std::exchange(is_stopping_, true)) return;
-    // The job follows those of all admitted requests.
-    mailbox_->post([this] {
-      ends_at_ = now() + std::chrono::seconds{1};
-      for (const auto& each : entries_) changed_.push_back(each.first);
-    });
-  }
-
- private:
-  using phase = http_exchange::phase;
-  struct entry {
-    std::shared_ptr<local_exchange> client;
-    std::string user;
-    /// The ticket of a waiting request, which the handler's http_reply shares. After a
+struct local_http_server::loop {
+  /// The transport of one request's exchange_driver.
+  struct entry final : exchange_transport {
+    /// `admitted` counts the waiting request. The handler's http_reply shares it, because after a
     /// cancellation, the body may still wait for the worker, and must still count.
-    std::shared_ptr<local_request_account::ticket> ticket =
-        std::make_shared<local_request_account::ticket>();
-    /// Replaces `ticket` for a stream or a long poll.
-    local_request_account::ticket long_lived_ticket = {};
-    std::shared_ptr<http_exchange> exchange = std::make_shared<http_exchange>();
-    std::optional<time_point> fallback_at = {};
-    bool is_streaming = false;  ///< True once the client has the head of a stream.
-    std::size_t output_bytes = 0;
+    entry(loop& server, std::shared_ptr<local_exchange> caller, std::string user,
+          std::shared_ptr<local_request_account::ticket> admitted)
+        : account(*server.account),
+          client(std::move(caller)),
+          ticket(std::move(admitted)),
+          output{[this] { client->cancel(); }, std::move(user)},
+          driver(*this, server.outputs, output, ticket) {}
+
+    void wake() override { client->wake_server(); }
+    std::optional<http_response> admit_long_lived(bool) override {
+      if (long_lived_ticket) return std::nullopt;
+      auto admitted = account.admit_long_lived(output.user);
+      if (!admitted) return overloaded_response(admitted.error().text);
+      long_lived_ticket = std::move(*admitted);
+      ticket->reset();
+      return std::nullopt;
+    }
+    void send_response(http_response response) override {
+      auto held = account.hold_response(*ticket, response.body.size());
+      client->respond(std::move(response), /*is_stream=*/false, std::move(held));
+    }
+    bool start_stream(http_response head) override {
+      client->respond(std::move(head), /*is_stream=*/true);
+      return !client->is_cancelled();
+    }
+    void send_chunks(std::string chunks, http_exchange::phase state) override {
+      client->write(std::move(chunks), /*is_last=*/state != http_exchange::phase::streaming);
+    }
+    std::size_t unsent_bytes() const override { return client->unread_bytes(); }
+
+    local_request_account& account;
+    const std::shared_ptr<local_exchange> client;
+    const std::shared_ptr<local_request_account::ticket> ticket;
+    local_request_account::ticket long_lived_ticket;  ///< Replaces `ticket`.
+    unsent_output_account::holder output;
+    exchange_driver driver;
   };
 
-  time_point now() const { return node_->ports.clock->now(); }
-
-  // -- The limits
-
-  /// Counts `request` as a stream or a long poll from now on. Fails if there is no room.
-  status make_long_lived(entry& request) {
-    if (request.long_lived_ticket) return done{};
-    auto ticket = account_->admit_long_lived(request.user);
-    if (!ticket) return ticket.error();
-    request.long_lived_ticket = std::move(*ticket);
-    request.ticket->reset();
-    return done{};
-  }
-
-  void evict_largest_streams() {
-    const auto limit = local_buffer_limit(output_memory_);
-    std::vector<std::uint64_t> ids;
-    std::vector<memory_holder> holders;
-    for (const auto& [id, each] : entries_) {
-      if (each.output_bytes == 0) continue;
-      ids.push_back(id);
-      holders.push_back({each.user, each.output_bytes});
-    }
-    for (const auto position : select_largest_holders(holders, limit)) {
-      entries_.at(ids[position]).client->cancel();
-      finish(ids[position]);
-    }
-    if (logged_.should_log("streams", std::chrono::steady_clock::now()))
-      node_->ports.log->write(
-          severity::warning, "http_client_evicted",
-          {{"reason", "the unread events of serve() exceed " + mebibytes_text(limit) +
-                          "; look for slow clients, or raise memory_max"}});
-  }
-
-  // -- The loop's thread
+  time_point now() const { return node->ports.clock->now(); }
 
   void run() {
     for (;;) {
-      mailbox_->run_posted();
-      while (!changed_.empty())
-        for (const auto id : std::exchange(changed_, {})) update(id);
-      while (!fallbacks_.empty() && fallbacks_.begin()->first <= now())
-        finish(fallbacks_.begin()->second);
-      if (output_memory_.bytes() > local_buffer_limit(output_memory_)) evict_largest_streams();
-      if (ends_at_ && (entries_.empty() || now() >= *ends_at_)) break;
-      if (changed_.empty()) sleep();
+      mailbox->run_posted();
+      while (!due.empty() && due.begin()->first <= now()) update(due.begin()->second);
+      if (ends_at && (entries.empty() || now() >= *ends_at)) break;
+      sleep_until(std::min(ends_at.value_or(time_point::max()),
+                           due.empty() ? time_point::max() : due.begin()->first));
     }
-    while (!entries_.empty()) finish(entries_.begin()->first);
-    mailbox_->close();
+    while (!entries.empty()) update(entries.begin()->first, /*is_last=*/true);
+    mailbox->close();
   }
 
-  /// Waits for a job, for the next fallback, or for the end.
-  void sleep() const {
-    auto until = ends_at_;
-    if (!fallbacks_.empty())
-      until = std::min(until.value_or(time_point::max()), fallbacks_.begin()->first);
-    const auto rest = std::chrono::ceil<std::chrono::milliseconds>(
-        until ? std::max(*until - now(), duration{}) : std::chrono::milliseconds{-1});
-    pollfd wakeup{mailbox_->wakeup_descriptor(), POLLIN, 0};
-    (void)::poll(&wakeup, 1, static_cast<int>(rest.count()));
+  /// Waits for `time`, or for a job.
+  void sleep_until(time_point time) const {
+    const auto rest = std::chrono::ceil<std::chrono::milliseconds>(time - now()).count();
+    pollfd wakeup{mailbox->wakeup_descriptor(), POLLIN, 0};
+    (void)::poll(&wakeup, 1, static_cast<int>(std::clamp<std::int64_t>(rest, 0, INT_MAX)));
     eventfd_t ignored = 0;
     (void)::eventfd_read(wakeup.fd, &ignored);
   }
 
-  void start(std::uint64_t id, const entry& added, http_request request) {
-    entries_.emplace(id, added);
-    if (added.client->is_cancelled()) return finish(id);
-    // The handler's own call causes the change, so the entry must not be erased at once.
-    added.exchange->on_change = [this, id] { changed_.push_back(id); };
-    const http_reply reply{mailbox_,
-                           {added.exchange.get(),
-                            [exchange = added.exchange, ticket = added.ticket](http_exchange*) {}}};
-    reply.run([&] { on_request_(std::move(request), reply); });
+  /// Advances the driver of the request `id`, unless the request has ended.
+  void update(std::uint64_t id, bool is_last = false) {
+    const auto found = entries.find(id);
+    if (found == entries.end()) return;
+    auto& driver = found->second.driver;
+    due.erase({driver.due_at(), id});
+    driver.advance(now());
+    if (is_last || found->second.client->is_cancelled() || (ends_at && driver.is_streaming()))
+      driver.cut_short(not_serving_response());
+    driver.has_ended() ? void(entries.erase(found)) : void(due.emplace(driver.due_at(), id));
   }
 
-  /// Brings the client up to date with the handler. As at the port, each change of a waiting
-  /// exchange restarts the time until the fallback.
-  void update(std::uint64_t id) {
-    const auto found = entries_.find(id);
-    if (found == entries_.end()) return;
-    auto& request = found->second;
-    std::unique_lock lock{request.exchange->mutex};
-    const auto state = request.exchange->state;
-    const auto timeout = request.exchange->fallback_timeout;
-    const bool is_long_poll = request.exchange->is_long_poll;
-    lock.unlock();
-    if (request.client->is_cancelled()) return finish(id);
-    if (state == phase::streaming && !ends_at_) return update_stream(id, request);
-    if (state != phase::waiting || (is_long_poll && !make_long_lived(request))) return finish(id);
-    set_fallback(id, request, timeout ? std::optional{now() + *timeout} : std::nullopt);
-  }
-
-  void update_stream(std::uint64_t id, entry& request) {
-    auto& exchange = *request.exchange;
-    if (const auto counted = make_long_lived(request); !counted)
-      return finish(id, overloaded_local_response(counted.error().text));
-    if (!std::exchange(request.is_streaming, true)) {
-      set_fallback(id, request, std::nullopt);
-      request.client->respond(exchange.response,
-                              /*is_stream=*/true);  // The head no longer changes.
-      if (request.client->is_cancelled()) return finish(id);
-    }
-    const bool has_room = request.client->unread_bytes() == 0;
-    std::unique_lock lock{exchange.mutex};
-    auto chunks = has_room ? std::exchange(exchange.chunks, {}) : std::string{};
-    const auto held_back = exchange.chunks.size();
-    lock.unlock();
-    if (chunks.size() >= http_reply::stream_buffer_bytes && exchange.on_stream_state)
-      exchange.on_stream_state(http_stream_state::open);
-    if (!chunks.empty()) request.client->write(std::move(chunks), /*is_last=*/false);
-    // One event of any size fits, because the handler has already allocated the memory.
-    const auto bytes = std::min(held_back + request.client->unread_bytes(),
-                                local_buffer_limit(output_memory_) / 4 * 3);
-    output_memory_.set(output_memory_.bytes() - std::exchange(request.output_bytes, bytes) + bytes);
-  }
-
-  void set_fallback(std::uint64_t id, entry& request, std::optional<time_point> at) {
-    if (request.fallback_at) fallbacks_.erase({*request.fallback_at, id});
-    if (at) fallbacks_.emplace(*at, id);
-    request.fallback_at = at;
-  }
-
-  /// Ends a request with `refusal`, or with what the handler has provided so far: the response, the
-  /// rest of the stream, or the fallback. A handler sets a fallback before it starts any work.
-  void finish(std::uint64_t id, std::optional<http_response> refusal = {}) {
-    auto request = std::move(entries_.extract(id).mapped());
-    set_fallback(id, request, std::nullopt);
-    output_memory_.remove(request.output_bytes);
-    auto& exchange = *request.exchange;
-    std::unique_lock lock{exchange.mutex};
-    const bool is_stream = exchange.state != phase::waiting && exchange.state != phase::responded;
-    if (exchange.state == phase::waiting && !exchange.fallback_timeout)
-      refusal = not_serving_response();
-    auto response = std::move(exchange.response);
-    auto chunks = std::exchange(exchange.chunks, {});
-    lock.unlock();
-    exchange.close();
-    if (refusal) return request.client->respond(std::move(*refusal));
-    if (!request.is_streaming) {
-      auto held = account_->hold_response(*request.ticket, response.body.size());
-      request.client->respond(std::move(response), is_stream, std::move(held));
-    }
-    if (is_stream) request.client->write(std::move(chunks), /*is_last=*/true);
-  }
-
-  const http_server::handler on_request_;
-  const node_ptr node_;
-  const std::shared_ptr<http_mailbox> mailbox_ = std::make_shared<http_mailbox>();
-  std::atomic<std::uint64_t> last_id_{0};
-
-  const std::shared_ptr<local_request_account> account_ =
-      std::make_shared<local_request_account>(node_.get());
-  std::mutex mutex_;  ///< Guards `is_stopping_`.
-  bool is_stopping_ = false;
-  std::once_flag is_joined_;
+  const http_server::handler on_request;
+  const node_ptr node;
+  const std::shared_ptr<http_mailbox> mailbox = std::make_shared<http_mailbox>();
+  const std::shared_ptr<local_request_account> account =
+      std::make_shared<local_request_account>(node.get());
+  std::atomic<std::uint64_t> last_id{0};
+  std::mutex mutex = {};  ///< Guards `is_stopping`.
+  bool is_stopping = false;
+  std::once_flag is_joined = {};
 
   // Only the loop's thread accesses these members.
-  std::map<std::uint64_t, entry> entries_;
-  std::vector<std::uint64_t> changed_;  ///< The entries that need update().
-  std::set<std::pair<time_point, std::uint64_t>> fallbacks_;
-  std::optional<time_point> ends_at_;
-  memory_claim output_memory_{node_.get(), memory_use::frontend_buffers};
-  log_limiter logged_;
+  unsent_output_account outputs{node.get(), memory_use::frontend_buffers, local_buffer_limit,
+                                "the unread events of serve()"};
+  std::map<std::uint64_t, entry> entries = {};
+  std::set<std::pair<time_point, std::uint64_t>> due = {};  ///< By exchange_driver::due_at().
+  std::optional<time_point> ends_at = {};
 
-  std::thread worker_;
-  std::thread thread_;
+  std::thread worker = start_thread_without_signals([this] { mailbox->run_worker(); });
+  std::thread thread = start_thread_without_signals([this] { run(); });
 };
 
 local_http_server::local_http_server(http_server::handler on_request, node_ptr node)
-    : loop_(std::make_unique<loop>(std::move(on_request), std::move(node))) {}
+    : loop_(new loop{std::move(on_request), std::move(node)}) {}
 
-local_http_server::~local_http_server() = default;
+local_http_server::~local_http_server() {
+  drain();
+  loop_->worker.join();
+}
 
 void local_http_server::submit(http_request request, std::shared_ptr<local_exchange> client) {
-  loop_->submit(std::move(request), std::move(client));
+  auto* server = loop_.get();
+  const auto id = ++server->last_id;
+  auto origin = check_origin(request, server->node.get(), /*uses_tls=*/false);
+  // Only a running loop runs the jobs of the mailbox, so the exchange may outlive the loop.
+  const auto update = [server, id] { server->update(id); };
+  client->connect(std::bind_front(&http_mailbox::post, server->mailbox, update),
+                  std::move(origin.cors));
+  if (origin.response) return client->respond(std::move(*origin.response));
+  const auto named = request.headers.find(caller_header);
+  const std::string user = named == request.headers.end() ? "" : named->second;
+  auto admitted = server->account->admit(user, request.body.size());
+  if (!admitted) return client->respond(overloaded_response(admitted.error().text));
+  auto start =
+      [server, id, client, user, request = std::move(request),
+       ticket = std::make_shared<local_request_account::ticket>(std::move(*admitted))]() mutable {
+        auto& driver = server->entries.try_emplace(id, *server, client, user, std::move(ticket))
+                           .first->second.driver;
+        if (!client->is_cancelled())
+          driver.start(server->on_request, std::move(request), server->mailbox);
+        server->update(id);
+      };
+  std::unique_lock lock{server->mutex};
+  if (!server->is_stopping) return server->mailbox->post(std::move(start));
+  lock.unlock();
+  client->respond(not_serving_response());
 }
 
 void local_http_server::drain() {
-  loop_->drain();
+  stop();
+  std::call_once(loop_->is_joined, [this] { loop_->thread.join(); });
 }
 
 void local_http_server::stop() {
-  loop_->stop();
+  const std::lock_guard lock{loop_->mutex};
+  if (std::exchange(loop_->is_stopping, true)) return;
+  // The job follows those of all admitted requests.
+  loop_->mailbox->post([server = loop_.get()] {
+    server->ends_at = server->now() + std::chrono::seconds{1};
+    for (auto& each : server->entries) each.second.wake();
+  });
 }
 
 }  // namespace understudy

@@ -9,9 +9,8 @@
 ///   Each end user has a share of both halves (user_shares).
 /// - A request counts until the handler has dropped it, and the program has taken the response.
 /// - Bodies, untaken responses and unread events count as memory_use::frontend_buffers, so that
-/// they
-///   take nothing from the node's port. Beyond the limit on events, the server ends the streams
-///   that hold the most.
+///   they take nothing from the node's port. Beyond the limit on events, the server ends the
+///   streams that hold the most.
 ///
 /// A request beyond a limit gets status 503. The program has authenticated its client, so the
 /// server checks no login and no Host header. It does check the Origin header, because the
@@ -40,7 +39,7 @@ class local_http_server {
   void drain();
 
  private:
-  class loop;
+  struct loop;
   std::unique_ptr<loop> loop_;
 };
 

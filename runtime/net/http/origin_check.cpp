@@ -1,6 +1,8 @@
 #include "runtime/net/http/origin_check.hpp"
 
+#include "runtime/cluster/node_settings.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/node/context.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>
@@ -30,25 +32,12 @@ std::string host_header_of(const http_headers& headers) {
   return at == headers.end() ? "" : at->second;
 }
 
-}  // namespace
-
-std::string check_origin(const http_headers& headers, bool uses_tls) {
-  if (const auto origin = headers.find("Origin"); origin != headers.end()) {
-    const auto scheme = origin->second.find("://");
-    if (scheme == std::string::npos || (uses_tls && !origin->second.starts_with("https://")) ||
-        !equals_ignoring_case(origin->second.substr(scheme + 3), host_header_of(headers)))
-      return "cross-origin requests are rejected, unless they go to a service from an origin in "
-             "http_origins of [cluster]";
-  }
-  return {};
-}
-
-http_headers cors_headers(const http_request& request, const std::vector<std::string>& origins) {
-  const auto origin = request.headers.find("Origin");
-  if (origin == request.headers.end() || std::ranges::count(origins, origin->second) == 0 ||
+http_headers cors_headers(const http_request& request, const std::string& origin,
+                          const std::vector<std::string>& allowed) {
+  if (std::ranges::count(allowed, origin) == 0 ||
       !(is_service_request(request) || request.path == "/api/v1/services"))
     return {};
-  return {{"Access-Control-Allow-Origin", origin->second},
+  return {{"Access-Control-Allow-Origin", origin},
           {"Access-Control-Expose-Headers",
            "ETag, Location, Understudy-Age-Ms, Understudy-Index, Understudy-User"},
           {"Vary", "Origin"}};
@@ -68,6 +57,34 @@ http_response preflight_response(http_headers headers) {
                    "Understudy-Retry-Age, traceparent, tracestate"},
                   {"Access-Control-Max-Age", "600"}});
   return {.body = "{}", .headers = std::move(headers)};
+}
+
+}  // namespace
+
+origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls) {
+  origin_verdict verdict;
+  if (const auto header = request.headers.find("Origin"); header != request.headers.end()) {
+    const auto& origin = header->second;
+    const auto scheme = origin.find("://");
+    verdict.is_foreign =
+        scheme == std::string::npos || (uses_tls && !origin.starts_with("https://")) ||
+        !equals_ignoring_case(origin.substr(scheme + 3), host_header_of(request.headers));
+    if (node != nullptr && node->settings)
+      verdict.cors = cors_headers(request, origin, node->settings->current()->parsed.http_origins);
+  }
+  if (request.method == "OPTIONS")
+    verdict.response = preflight_response(verdict.cors);
+  else if (verdict.is_foreign && verdict.cors.empty())
+    verdict.response = http_error(403,
+                                  "cross-origin requests are rejected, unless they go to a service "
+                                  "from an origin in http_origins of [cluster]");
+  return verdict;
+}
+
+http_response for_browser(http_response response, const http_headers& cors, bool is_watch) {
+  if (is_watch && response.status == 503) response = stale_stream_response(response.body);
+  response.headers.insert(cors.begin(), cors.end());
+  return response;
 }
 
 std::string check_host(const http_headers& headers, const std::vector<std::string>& names) {

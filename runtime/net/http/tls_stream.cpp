@@ -20,11 +20,8 @@ bool is_tls_exception(const kj::Exception& error) {
 }
 
 tls_stream::tls_stream(kj::Own<kj::AsyncIoStream> socket, std::unique_ptr<tls_channel> channel,
-                       std::string plaintext, std::string outgoing)
-    : socket_(kj::mv(socket)),
-      channel_(std::move(channel)),
-      plaintext_(std::move(plaintext)),
-      outgoing_(std::move(outgoing)) {}
+                       std::string hello)
+    : socket_(kj::mv(socket)), channel_(std::move(channel)), outgoing_(std::move(hello)) {}
 
 kj::Promise<void> tls_stream::finish_handshake() {
   if (has_input_ended_)
@@ -49,7 +46,9 @@ kj::Promise<void> tls_stream::receive() {
         has_input_ended_ = count == 0;
         if (channel_->receive({buffer_.begin(), count}, plaintext_, outgoing_) != tls_state::failed)
           return kj::READY_NOW;
-        send_last_bytes();
+        // Sends the alert if the socket has room. The connection ends in any case.
+        (void)::send(socket_->getFd().orDefault(-1), outgoing_.data(), outgoing_.size(),
+                     MSG_NOSIGNAL);
         return tls_exception(channel_->error());
       });
 }
@@ -71,18 +70,6 @@ kj::Promise<void> tls_stream::flush() {
   auto bytes = kj::heap<std::string>(std::exchange(outgoing_, {}));
   auto written = socket_->write(bytes->data(), bytes->size());
   return written.attach(kj::mv(bytes));
-}
-
-void tls_stream::shutdownWrite() {
-  channel_->close(outgoing_);
-  send_last_bytes();
-  socket_->shutdownWrite();
-}
-
-/// Sends an alert if the socket has room. The connection ends in any case.
-void tls_stream::send_last_bytes() {
-  const auto bytes = std::exchange(outgoing_, {});
-  (void)::send(socket_->getFd().orDefault(-1), bytes.data(), bytes.size(), MSG_NOSIGNAL);
 }
 
 }  // namespace understudy

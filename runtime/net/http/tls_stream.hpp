@@ -1,5 +1,5 @@
 #pragma once
-/// Adapts a tls_channel to KJ's streams, for the HTTP server and the HTTP client.
+/// Adapts a tls_channel to KJ's streams, for the HTTP clients.
 
 #include "runtime/net/tls/tls_channel.hpp"
 
@@ -20,10 +20,9 @@ bool is_tls_exception(const kj::Exception& error);
 /// even without close_notify, because HTTP detects a truncated message by its length.
 class tls_stream final : public kj::AsyncIoStream {
  public:
-  /// `plaintext` is data that `channel` has already decrypted, and `outgoing` holds bytes that
-  /// `channel` has already produced for the socket.
+  /// `hello` holds the bytes that `channel` has already produced for the socket.
   tls_stream(kj::Own<kj::AsyncIoStream> socket, std::unique_ptr<tls_channel> channel,
-             std::string plaintext, std::string outgoing = {});
+             std::string hello);
 
   /// Completes the channel's handshake. Must resolve before any read or write.
   kj::Promise<void> finish_handshake();
@@ -32,12 +31,11 @@ class tls_stream final : public kj::AsyncIoStream {
   kj::Promise<void> write(const void* data, std::size_t size) override;
   kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override;
   kj::Promise<void> whenWriteDisconnected() override { return socket_->whenWriteDisconnected(); }
-  void shutdownWrite() override;
+  void shutdownWrite() override { socket_->shutdownWrite(); }
 
  private:
   kj::Promise<void> receive();
   kj::Promise<void> flush();
-  void send_last_bytes();
 
   kj::Own<kj::AsyncIoStream> socket_;
   std::unique_ptr<tls_channel> channel_;

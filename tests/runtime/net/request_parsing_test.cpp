@@ -1,7 +1,7 @@
 // Tests how the HTTP server parses requests from a real socket, and message serialization:
 // decoding, size limits, and protection against request smuggling and header injection.
 #include "runtime/net/http/http_server.hpp"
-#include "runtime/net/http/request_filter.hpp"
+#include "runtime/net/http/request_parser.hpp"
 #include "tests/runtime/net/raw_http.hpp"
 
 #include <gtest/gtest.h>
@@ -11,14 +11,13 @@
 namespace understudy {
 namespace {
 
-/// Passes `text` through a request_filter in pieces of `piece_size`, and describes the result.
-std::string filtered(std::string_view text, std::size_t piece_size) {
-  request_filter filter;
-  for (std::size_t i = 0; i < text.size(); i += piece_size) filter.feed(text.substr(i, piece_size));
-  if (filter.rejection()) return filter.rejection()->body;
-  std::string output(2 * text.size(), ' ');
-  output.resize(filter.take(output));
-  return output;
+/// Passes `text` to a request_parser in pieces of `piece_size`, and describes the result.
+std::string parsed(std::string_view text, std::size_t piece_size) {
+  const auto parser = request_parser::create();
+  for (std::size_t i = 0; i < text.size(); i += piece_size)
+    if (auto piece = text.substr(i, piece_size); parser->parse_body(piece))
+      return serialize_http(parser->request, "h");
+  return parser->rejection ? parser->rejection->body : "incomplete";
 }
 
 struct RequestParsing : testing::Test {
@@ -35,9 +34,9 @@ struct RequestParsing : testing::Test {
   }
 
   /// Sends `text`, and returns the request that the handler receives. A socket joins small writes,
-  /// so only the filter can be tested with input that arrives byte by byte.
+  /// so only the parser can be tested with input that arrives byte by byte.
   http_request read(const std::string& text) {
-    EXPECT_EQ(filtered(text, 1), filtered(text, text.size()));
+    EXPECT_EQ(parsed(text, 1), parsed(text, text.size()));
     const raw_http client{server->port()};
     client.send(text);
     const auto response = client.read_last_responses();
@@ -49,7 +48,7 @@ struct RequestParsing : testing::Test {
 
   /// Sends `text`, and returns the status with which the server responds before closing.
   int rejection_status(const std::string& text) {
-    EXPECT_EQ(filtered(text, 1), filtered(text, text.size()));
+    EXPECT_EQ(parsed(text, 1), parsed(text, text.size()));
     const raw_http client{server->port()};
     client.send(text);
     const auto response = read_response(client.read_until_closed());
@@ -132,6 +131,40 @@ TEST_F(RequestParsing, RejectsAmbiguousFraming) {
             400);
   EXPECT_EQ(rejection_status(post + "A: b\rContent-Length: 1\r\n\r\n"), 400);
   EXPECT_EQ(rejection_status("POST / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n"), 400);
+}
+
+// Beast 1.74 accepts each of these requests. See boostorg/beast#3096, #3098 and #3102, and
+// CVE-2025-55315.
+TEST_F(RequestParsing, RejectsWhatBeastAndAProxyCouldFrameDifferently) {
+  const std::string post = "POST / HTTP/1.1\r\n";
+  EXPECT_EQ(rejection_status(post + "Content-Length: 1\r\nContent-Length: 1\r\n\r\nx"), 400);
+  EXPECT_EQ(rejection_status(post + "Content-Length: 1, 1\r\n\r\nx"), 400);
+  EXPECT_EQ(rejection_status(post + "Content-Length:\r\n 1\r\n\r\nx"), 400);
+  EXPECT_EQ(rejection_status(post + "Transfer-Encoding: gzip\r\nContent-Length: 1\r\n\r\nx"), 501);
+  for (const std::string coding : {"", "chunked, gzip", "chunked,", "chunked;a", "\"chunked\""})
+    EXPECT_EQ(rejection_status(post + "Transfer-Encoding: " + coding + "\r\n\r\n0\r\n\r\n"), 501);
+  const auto chunked = post + "Transfer-Encoding: chunked\r\n\r\n";
+  EXPECT_EQ(rejection_status(chunked + "1;a=\"\n\"\r\nx\r\n0\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(chunked + "0\r\nA: b\r\n c\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status(chunked + "1;" + std::string(17'000, 'x')), 431);
+  EXPECT_EQ(rejection_status(chunked + "0\r\nA: " + std::string(17'000, 'x')), 431);
+  EXPECT_EQ(rejection_status(post + "Understudy-Groups: a\r\nunderstudy-groups: b\r\n\r\n"), 400);
+}
+
+TEST_F(RequestParsing, RejectsMalformedExtensionsAndTrailers) {
+  for (const std::string body :
+       {"0x1\r\nx\r\n0\r\n\r\n", "1 x\r\nx\r\n0\r\n\r\n", "1;a\rb\r\nx\r\n0\r\n\r\n",
+        "1;a=\"\r\nx\r\n0\r\n\r\n", "\r\n0\r\n\r\n", "0\r\nGET /next HTTP/1.1\r\n\r\n",
+        "0\r\nA: b\n\r\n", "0\r\n\n", "0\r\nContent-Length: 1\r\n\r\nx"})
+    EXPECT_EQ(rejection_status("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n" + body), 400)
+        << body;
+}
+
+// A proxy that removes Understudy-Caller from the headers may pass it on in a trailer.
+TEST_F(RequestParsing, DropsTrailers) {
+  const auto got = read(
+      "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nUnderstudy-Caller: root\r\n\r\n");
+  EXPECT_FALSE(got.headers.contains("Understudy-Caller"));
 }
 
 TEST_F(RequestParsing, RejectsUnsupportedAndMalformedRequests) {

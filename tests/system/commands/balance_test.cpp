@@ -222,6 +222,10 @@ TEST_F(Balance, AnswersOverIpv6) {
   serve("web1");
   write_config(1, 1, "", fast_tcp, "[::1]");
   auto node = start("a");
+  // The node answers SERVFAIL until its first check has completed.
+  ASSERT_TRUE(eventually([&] {
+    return !dig({"+short", "www.example.test", "A"}, 0, "::1").empty();
+  }));
   for (const auto* transport : {"+notcp", "+tcp"})
     EXPECT_EQ(dig({transport, "+short", "www.example.test", "A"}, 0, "::1"), "127.0.0.1\n")
         << transport;

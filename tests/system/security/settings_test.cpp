@@ -120,8 +120,9 @@ TEST_F(SharedSettings, ReachAFounderAJoinedNodeAndAChildProcessThatWereDown) {
     EXPECT_TRUE(prints("settings show --admin " + admin, settings));
     EXPECT_TRUE(prints("users export --admin " + admin, users));
   }
-  EXPECT_TRUE(prints("status", "d needs a restart for the changed setting link.max_inflight"));
-  EXPECT_THAT(cluster.operate("status").output, Not(HasSubstr("p-1 needs a restart")));
+  // The processes p and p-1 have started after the last change.
+  EXPECT_TRUE(
+      prints("status", ": a, b, c and d need a restart for the changed setting link.max_inflight"));
 }
 
 TEST_F(SharedSettings, ChangeAccessRulesAndReplicasWithoutARestart) {

@@ -44,6 +44,7 @@ KINDS = {
     "lock": "lock",
     "cluster-id": "cluster_id/MANIFEST",
     "directory-id": "cluster_id/DIRECTORY",
+    "origin": "cluster_id/ORIGIN",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

@@ -223,7 +223,7 @@ TEST_F(Balance, AnswersOverIpv6) {
   write_config(1, 1, "", fast_tcp, "[::1]");
   auto node = start("a");
   // The node answers SERVFAIL until its first check has completed.
-  ASSERT_TRUE(eventually([&] {
+  ASSERT_TRUE(understudy::test::eventually([&] {
     return !dig({"+short", "www.example.test", "A"}, 0, "::1").empty();
   }));
   for (const auto* transport : {"+notcp", "+tcp"})

@@ -85,7 +85,7 @@ TEST_P(Init, NodesWaitUntilTheCommand) {
   EXPECT_EQ(increment(cluster, "b"), 2);
 }
 
-TEST_P(Init, ANewDirectoryDoesNotCreateAGroupAgain) {
+TEST_P(Init, AWipedDirectoryDoesNotCreateAGroupAgain) {
   simulated_cluster cluster{{.replication = GetParam(), .replicas = 1}, counter_service};
   ASSERT_EQ(increment(cluster, "a"), 1);
   cluster.advance(1s);

@@ -162,7 +162,8 @@ class partition_assessor {
     add_lag();
     for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
     health_.needed = count_needed();
-    health_.outage = find_marker();
+    // Without a quorum, no command could end a freeze or a restore.
+    if (health_.counting >= health_.needed) health_.outage = find_marker();
     if (!health_.outage && !is_available()) {
       health_.outage = explain_outage();
       health_.leader.reset();

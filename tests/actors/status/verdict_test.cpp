@@ -282,6 +282,10 @@ TEST_F(Verdict, IgnoresTheEndedFreezeOrRestoreOfALaggingFollower) {
     write_condition(report("a", "abc", raft("leader", "a")).getServices()[0], marked);
     EXPECT_THAT(verdict(), StartsWith("unavailable: kv rejects"));
   }
+  observations[1].status = observations[2].status = std::nullopt;
+  write_condition(report("a", "a", raft("leader", "a")).getServices()[0],
+                  {service_state::REFUSES, vote_state::CURRENT, condition_cause::FROZEN});
+  EXPECT_THAT(codes(), StartsWith("no_quorum"));
 }
 
 TEST_F(Verdict, AdvisesARecoveryIfMostVotersHaveLeftOrLostTheirData) {

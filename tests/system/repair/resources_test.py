@@ -102,7 +102,7 @@ class FullDisks(unittest.TestCase):
             cluster.wait_until_settled()
             keys = cluster.fill("-MISCONF")
             print(f"disks of {mebibytes} MiB hold {len(keys) / KEYS_PER_MIB:.1f} MiB of values")
-            cluster.wait_for_finding("degraded", "is full")
+            cluster.wait_for_finding("degraded", " full, and the node")
             yield cluster, keys
 
     def test_are_relieved_by_new_nodes(self, settings=SMALL_LOG, mebibytes=24):

@@ -121,7 +121,7 @@ int call_cluster(const command_parser& parser, cli_options& cli, const app& appl
   if (parser.is_selected("settings"))
     return run_settings_command(cli.settings, file,
                                 cluster_store(*found, {.only_checks = cli.settings.dry_run}));
-  if (parser.is_selected("init")) return run_init_command(config);
+  if (parser.is_selected("init")) return run_init_command(cli.admin.empty() ? file : config);
   if (parser.is_selected("nodes")) return run_nodes_command(config, *(*found).view, cli.nodes);
   if (parser.is_selected("recover"))
     return run_recover_command(application, config, config_language_of(application), cli.recover);

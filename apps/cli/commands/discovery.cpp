@@ -5,6 +5,7 @@
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/config/shared_settings.hpp"
 
 #include <capnp/serialize.h>
 
@@ -126,6 +127,27 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
   const auto* chosen = choose_view(answers);
   if (chosen == nullptr) return {std::move(config)};
   return with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
+}
+
+status check_files_agree(const cluster_config& config) {
+  std::vector<seed_response> answers;
+  for (const auto* each : admin_nodes(config))
+    if (auto answer = query_view(config, *each)) {
+      if (answer->view.generation() > 0) return done{};
+      answers.push_back(std::move(*answer));
+    }
+  const auto is_listed = [&](const peer& node) { return config.find_node(node.name) != nullptr; };
+  for (const auto& [cluster, id, node, view] : answers) {
+    if (view.nodes.size() != config.nodes.size() || !std::ranges::all_of(view.nodes, is_listed))
+      return failure{errc::invalid_config,
+                     "the files of " + node.name + " and of this command list different nodes"};
+    const auto& first = answers.front();
+    if (const auto keys = keys_of(compare_settings(first.view.settings.text, view.settings.text));
+        !keys.empty())
+      return failure{errc::invalid_config, "the files of " + first.seed.name + " and " + node.name +
+                                               " differ in " + keys.front()};
+  }
+  return done{};
 }
 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,

@@ -28,4 +28,9 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
                                                const config_schema& schema);
 
+/// Fails if a node of `config` waits for `init` with a file that lists other nodes than `config`,
+/// or has other settings than the other nodes. The cluster would take the first node's file, and
+/// might thus lack a node, or even its logins. Passes over the nodes that do not respond.
+status check_files_agree(const cluster_config& config);
+
 }  // namespace understudy

@@ -231,11 +231,13 @@ TEST_F(Cluster, RejectsReplicationNoneOnExistingReplicatedData) {
   service_name = "kv";
   write_config("demo");
   {
-    program process{KV_PROGRAM, command_line("run", {"--node", "a"})};
-    ASSERT_TRUE(process.line_with("a is up")) << process.output();
+    program process{KV_PROGRAM, command_line("run", {})};
+    ASSERT_TRUE(process.line_with("is leader")) << process.output();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.output();
   }
+  // The stored view would overrule the file.
+  std::filesystem::remove(directory.path() + "/a/cluster-view");
   write_config("demo", "", "replication = \"none\"\n");
   const auto refused = test::run(KV_PROGRAM, command_line("run", {"--node", "a"}));
   EXPECT_EQ(refused.code, 1);

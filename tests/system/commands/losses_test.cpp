@@ -367,7 +367,7 @@ TEST_F(Losses, CommandFailsForADirectoryThatIsNotADataDirectory) {
 }
 
 TEST_F(Losses, CommandReportsZeroForANodeWithoutLostWrites) {
-  start("a");
+  for (const auto* node : {"a", "b", "c"}) start(node);
   test::run_result none;
   EXPECT_TRUE(eventually([&] { return (none = losses({data("a")})).code == 0; })) << none.output;
   EXPECT_EQ(

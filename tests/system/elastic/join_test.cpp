@@ -38,8 +38,10 @@ struct Join : testing::Test {
     cluster = std::make_unique<process_cluster>(std::move(nodes), "", "", "lan");
     if (uses_tls) cluster->enable_tls();
     cluster->start_all();
-    for (const auto& node : cluster->nodes())
-      ASSERT_TRUE(eventually([&] { return view_of(node).generation() > 0; }));
+    // Only the metadata group can name a directory, and the view then stays as it is.
+    for (const auto& observer : cluster->nodes())
+      for (const auto& node : cluster->nodes())
+        ASSERT_TRUE(eventually([&] { return entry_of(node, observer).directory_id != 0; }));
   }
 
   std::string path(const std::string& name) const { return cluster->directory() + "/" + name; }

@@ -76,6 +76,17 @@ class Creation(unittest.TestCase):
             self.assertIn("exists already", cluster.command("init"))
             self.assertEqual((cluster.cluster_ids(), cluster.redis("GET", "x")), (ids, b"1"))
 
+    def test_init_refuses_files_that_differ(self):
+        with ManualCluster(nodes="ab") as cluster:
+            cluster.start("a")
+            cluster.expect_waiting("a")
+            cluster.config.write_text(cluster.config.read_text().replace("[cluster]\n", '[cluster]\nanonymous = "read"\n'))
+            cluster.start("b")
+            cluster.expect_waiting("b")
+            self.assertIn("differ in cluster.anonymous", cluster.command("init", code=1))
+            cluster.config.write_text(cluster.config.read_text().rpartition("[[node]]")[0])
+            self.assertIn("list different nodes", cluster.command("init", code=1))
+
     def test_init_needs_an_operator_of_the_users_file(self):
         with ManualCluster(nodes="a", cluster_keys='auto_init = false\nusers = "users.toml"\n') as cluster:
             secrets = {role: cluster.run("users", "add", role, "--role", role, "--file", "users.toml", check=True).split()[-1]

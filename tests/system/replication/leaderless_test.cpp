@@ -451,15 +451,15 @@ TEST_F(LeaderlessProcesses, CommandsDescribeNodesAsReplicas) {
 
 TEST_F(LeaderlessProcesses, ReportsWhichNodesTheBootstrapWaitsFor) {
   for (const auto* node : {"a", "b"}) cluster_.start(node);
-  const std::string reason = "waits for c: a new cluster begins once all nodes were reached";
+  const std::string reason = "a has no data, and waits for a cluster (no reply from c";
   EXPECT_TRUE(eventually([&] {
     return cluster_.http_get("a", "/readyz").find(reason) != std::string::npos;
   })) << cluster_.http_get("a", "/readyz");
-  EXPECT_NE(run("b", {"SET", "x", "1"}).find(reason), std::string::npos);
+  EXPECT_NE(run("b", {"SET", "x", "1"}).find("waits for a cluster"), std::string::npos);
   const auto status = cluster_.command("a", "status");
   EXPECT_EQ(status.code, 1);
   EXPECT_NE(status.output.find(reason), std::string::npos) << status.output;
-  EXPECT_NE(cluster_.output("a").find("a: " + reason), std::string::npos) << cluster_.output("a");
+  EXPECT_TRUE(eventually([&] { return cluster_.output("a").find(reason) != std::string::npos; }));
   cluster_.start("c");
   for (const auto& node : cluster_.nodes()) wait_for(node);
   EXPECT_NE(cluster_.output("a").find("kv begins empty"), std::string::npos)

@@ -164,8 +164,8 @@ TEST_F(SharedSettings, OverruleTheOldFileOfANodeWithAnEmptyDisk) {
   std::filesystem::remove(path("c.log"));
   cluster.start("c");
   ASSERT_TRUE(cluster.logs("c is up", "c"));
-  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("reader"), "", "c"),
-              AllOf(StartsWith("503"), HasSubstr("has not received the cluster's users")));
+  // The old file grants rights only while c waits, and has no data.
+  EXPECT_THAT(cluster.https("GET /metrics", cluster.bearer("reader"), "", "c"), StartsWith("200"));
   std::filesystem::remove(cluster.users_file());
   for (const auto* node : {"a", "b"}) cluster.start(node);
   EXPECT_TRUE(cluster.logs("c starts again with the cluster's settings", "c"));

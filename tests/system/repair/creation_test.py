@@ -179,7 +179,7 @@ class Creation(unittest.TestCase):
                 cluster.start("b")
                 self.assertEqual(cluster.processes.pop("b").wait(LIMIT_S), 1)
             self.assertIn("the data directory of b is outdated", cluster.output("b"))
-            self.assertTrue(any((cluster.directory / "b/kv").rglob("*.snapshot")))
+            self.assertTrue(any(b"x" * 50000 in each.read_bytes() for each in (cluster.directory / "b/kv").rglob("*.log")))
             self.assertEqual(cluster.redis("GET", "n"), b"1003")
 
             # recovery.md: the operator can declare the old directory the newest one.

@@ -322,17 +322,23 @@ class partition_assessor {
   bool is_available() const {
     // Without a quorum, a holder still serves until its lease expires.
     if (service_.has_holder()) return health_.leader.has_value();
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-      if (const auto at = executor_of(i); at && (!is_raft() || at == health_.leader) &&
-                                          condition(*at).service != service_state::REFUSES &&
-                                          has_quorum(*at, condition(i)))
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      auto at = is_raft() ? health_.leader : executor_of(i);
+      // During a move, a replica that forwards its own requests may still execute those of others.
+      if (!at && !is_raft() && reports_[i]) at = position_of(nodes_, reports_[i]->getLeader());
+      if (at && is_reachable(*at) && condition(*at).service != service_state::REFUSES &&
+          has_quorum(*at, condition(i)))
         return true;
+    }
     return false;
   }
 
   bool has_quorum(std::size_t executor, replica_condition needs) const {
     if (service_.type == layout_kind::stateless) return true;
     if (needs.write_quorum == 0) needs.read_quorum = needs.write_quorum = health_.needed;
+    // A node with an older view may count the replicas before a move.
+    needs.read_quorum = std::min(needs.read_quorum, health_.voters);
+    needs.write_quorum = std::min(needs.write_quorum, health_.voters);
     if (links_.are_intact())
       return counting_.size() >= std::max(needs.read_quorum, needs.write_quorum + stalled_.size());
     return is_linked_to_quorum(

@@ -65,7 +65,8 @@ bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
 }
 
 bool is_linked_to(const node_snapshot& view, node_id peer) {
-  return is_heard_by(view, view.node, peer) && is_heard_by(view, peer, view.node);
+  return is_running(view, peer) && is_heard_by(view, view.node, peer) &&
+         is_heard_by(view, peer, view.node);
 }
 
 /// Returns true if the node is linked to `needed` replicas of `row`, or with 0 to a majority.

@@ -151,8 +151,11 @@ def expect_writes(cluster, nodes):
 
 
 def restart_each_node(cluster, serving):
+    """Ends early if node c becomes unready, as a replica on a full disk does once it needs a snapshot."""
     for node in "abc":
-        cluster.wait_until_ready()
+        cluster.wait_until("the serving nodes to be ready", lambda: all(map(cluster.is_ready, serving)))
+        if node != "a" and "c" not in serving and not cluster.is_ready("c"):
+            return
         cluster.processes[node].terminate()
         cluster.processes.pop(node).wait(LIMIT_S)
         expect_writes(cluster, serving.replace(node, ""))

@@ -138,12 +138,16 @@ live_backends::live_backends(const std::string& echo_program) {
   const auto file = directory_.path() + "/echo.toml";
   std::ofstream{file} << config_text(directory_.path(), admin_ports_);
   config_ = value_of(load_config(file, {.services = {"echo"}, .frontend_keys = {}}));
-  for (const auto& name : names)
-    processes_[name] = std::make_unique<::test::program>(
-        echo_program, std::vector<std::string>{"run", "--config", file, "--node", name});
+  for (const auto& node : config_.nodes)
+    processes_[node.name] = std::make_unique<::test::program>(
+        echo_program, std::vector<std::string>{"run", "--config", file, "--node", node.name});
   for (auto& [name, process] : processes_)
     if (!process->line_with(name + " is up"))
       throw std::runtime_error{name + " is not up:\n" + process->output()};
+  // Creating the cluster needs all nodes. Afterwards, this process takes the client's place.
+  if (const auto init = ::test::run(echo_program, {"init", "--config", file}); init.code != 0)
+    throw std::runtime_error{"init failed:\n" + init.output};
+  processes_.erase("client");
   live_node_options quiet;
   quiet.style.min_severity = severity::error;
   live_ = value_of(make_live_node(system_, config_, *config_.find_node("client"), quiet));

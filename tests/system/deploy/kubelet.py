@@ -4,6 +4,7 @@ Every decision follows the objects in the API server, so the pods run with exact
 """
 
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -185,7 +186,8 @@ class Pod:
         if process.poll() is None:
             deadline = time.monotonic() + self._spec["terminationGracePeriodSeconds"]
             time.sleep(self._container["lifecycle"]["preStop"]["sleep"]["seconds"])
-            os.kill(init, signal.SIGTERM)
+            with contextlib.suppress(ProcessLookupError):  # A node that cannot start exits during the hook.
+                os.kill(init, signal.SIGTERM)
             try:
                 process.wait(deadline - time.monotonic())
             except subprocess.TimeoutExpired:

@@ -112,7 +112,7 @@ TEST_P(WrongClock, DoesNotDetermineTheLengthOfAFullOutage) {
   for (const auto& node : cluster_.nodes()) cluster_.kill_hard(node);
   for (const auto& [node, clock] : clocks_) clock.set_offset(2h + (node == "a" ? GetParam() : 0s));
   cluster_.start_all();
-  EXPECT_NE(cluster_.wait_for_leader(), "");
+  EXPECT_TRUE(cluster_.wait_until_ready());  // Nodes a and c can elect a leader before b listens.
   EXPECT_EQ(run({"EXISTS", "an-hour"}), "0");
   expect_remaining_ttl("half-a-day", 10h, begun);
 }

@@ -198,7 +198,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     // If a proxy appends its header to that of its client, the client must not gain a group.
     if (equals_ignoring_case(at->first, caller_header) ||
         equals_ignoring_case(at->first, groups_header))
-      reject(400, "the header " + at->first + " is repeated");
+      reject(400, "the header " + std::string{name.data(), name.size()} + " is repeated");
   }
 
   void on_header_impl(error_code&) override {

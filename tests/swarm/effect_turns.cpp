@@ -21,8 +21,9 @@ class turn_drill {
   ~turn_drill() { cluster_.outside.on_trip = {}; }
 
   void overload() {
-    // An earlier slow handler counts as a pause of its node. With several writers, that node's relay
-    // then starts no work until its check of every second finds that the replica has caught up.
+    // An earlier slow handler counts as a pause of its node. With several writers, that node's
+    // relay then starts no work until its check of every second finds that the replica has caught
+    // up.
     cluster_.world().run_for(2s);
     for (unsigned round = 0; round < 10; ++round) {
       for (unsigned sender = 0; sender < senders_ && round % 3 == 0; ++sender)

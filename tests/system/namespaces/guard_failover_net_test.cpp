@@ -83,6 +83,7 @@ class GuardFailover : public ::testing::Test {
 TEST_F(GuardFailover, FencedNodeWaitsBehindABlockedPort) {
   create(logging_role_hooks() + logging_hook("fence"));
   start_both();
+  ASSERT_TRUE(hosts_->log_has("a", "<hook active>"));  // The address is up before the hook runs.
   hosts_->kill("a");
   ASSERT_TRUE(hosts_->answered_by("b"));
   set_forwarding("a", false);

@@ -118,6 +118,7 @@ struct FoundingRequest {
   nodes @1 :List(Text);      # The sorted names in the coordinator's file.
   isRequested @2 :Bool;      # False if the coordinator acts only because of auto_init.
   proposedId @3 :UInt64;     # The cluster id to store, or 0 in the first phase.
+  settings @4 :Text;         # The shared settings in the coordinator's file.
 }
 
 struct FoundingReply {

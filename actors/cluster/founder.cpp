@@ -3,6 +3,7 @@
 #include "actors/cluster/controller.hpp"
 #include "actors/replica/replica_interface.hpp"
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/config/shared_settings.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/finding_code.hpp"
 
@@ -150,8 +151,9 @@ class founder final : public node_actor {
         node(), [](auto out) { out.setDescribe(); },
         [command, text](const auto& reply) {
           if (reply) return command.on_done(text);
-          command.on_done(failure{errc::unreachable,
-                                  "the cluster is not complete; start all nodes, and repeat init"});
+          command.on_done(
+              failure{errc::unreachable,
+                      "the cluster is not complete; check that all nodes run, and repeat init"});
         });
   }
 
@@ -178,6 +180,7 @@ class founder final : public node_actor {
         write_names(names_, out.initNodes(static_cast<unsigned>(names_.size())));
         out.setIsRequested(is_requested());
         out.setProposedId(attempt_.id.value);
+        out.setSettings(node().view()->settings.text);
       });
   }
 
@@ -252,6 +255,11 @@ class founder final : public node_actor {
       return describe_member();
     if (read_names(request.getNodes()) != names_ || coordinator != names_.front())
       return describe_other_file(coordinator);
+    if (const auto differences =
+            compare_settings(request.getSettings(), node().view()->settings.text);
+        !differences.empty() && !mutant(bug::init_ignores_settings))
+      return "the files of " + coordinator + " and " + node().name + " differ in " +
+             differences.front().key;
     if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
                                                    bound.front() != node().name &&
                                                    !mutant(bug::init_proposal_not_binding))

@@ -129,24 +129,17 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
   return with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), answers);
 }
 
-status check_files_agree(const cluster_config& config) {
-  std::vector<seed_response> answers;
+status check_listed_nodes(const cluster_config& config) {
+  const auto is_listed = [&](const peer& node) { return config.find_node(node.name) != nullptr; };
   for (const auto* each : admin_nodes(config))
     if (auto answer = query_view(config, *each)) {
-      if (answer->view.generation() > 0) return done{};
-      answers.push_back(std::move(*answer));
-    }
-  const auto is_listed = [&](const peer& node) { return config.find_node(node.name) != nullptr; };
-  for (const auto& [cluster, id, node, view] : answers) {
-    if (view.nodes.size() != config.nodes.size() || !std::ranges::all_of(view.nodes, is_listed))
+      const auto& nodes = answer->view.nodes;
+      if (answer->view.generation() > 0 ||
+          (nodes.size() == config.nodes.size() && std::ranges::all_of(nodes, is_listed)))
+        return done{};
       return failure{errc::invalid_config,
-                     "the files of " + node.name + " and of this command list different nodes"};
-    const auto& first = answers.front();
-    if (const auto keys = keys_of(compare_settings(first.view.settings.text, view.settings.text));
-        !keys.empty())
-      return failure{errc::invalid_config, "the files of " + first.seed.name + " and " + node.name +
-                                               " differ in " + keys.front()};
-  }
+                     "the files of " + each->name + " and of this command list different nodes"};
+    }
   return done{};
 }
 

@@ -28,9 +28,8 @@ discovered_cluster discover_cluster(cluster_config config, const config_schema& 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
                                                const config_schema& schema);
 
-/// Fails if a node of `config` waits for `init` with a file that lists other nodes than `config`,
-/// or has other settings than the other nodes. The cluster would take the first node's file, and
-/// might thus lack a node, or even its logins. Passes over the nodes that do not respond.
-status check_files_agree(const cluster_config& config);
+/// Fails if the first node of `config` that responds waits for `init`, with a file that lists other
+/// nodes than `config`. The nodes themselves only compare their files with each other.
+status check_listed_nodes(const cluster_config& config);
 
 }  // namespace understudy

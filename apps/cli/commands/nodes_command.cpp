@@ -302,7 +302,7 @@ int control_moves(const cluster_config& config, const std::string& action) {
 }  // namespace
 
 int run_init_command(const cluster_config& config) {
-  if (const auto agreed = check_files_agree(config); !agreed)
+  if (const auto agreed = check_listed_nodes(config); !agreed)
     return report_failure("the cluster was not created: " + agreed.error().text);
   const auto response = call_first_reachable(
       config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));

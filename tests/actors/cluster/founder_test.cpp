@@ -51,18 +51,19 @@ std::int64_t increment(simulated_cluster& cluster, const std::string& node) {
 
 /// Restarts `node` with a file that lists the sorted `names`.
 void restart_with_file(simulated_cluster& cluster, const std::string& node,
-                       const std::vector<std::string>& names, bool auto_init = false) {
+                       const std::vector<std::string>& names, bool auto_init = false,
+                       const std::string& further_settings = {}) {
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
   const auto program = make_program({.name = "counter", .services = {counter_service()}}, config);
-  cluster.node(node).set_next_program(
-      [names, program](caf::actor_system& system, const node_ptr& context) {
-        cluster_view listed;
-        for (const auto& each : names) listed.nodes.push_back({node_id_of(each), each});
-        std::const_pointer_cast<node_context>(context)->views = std::make_shared<view_cell>();
-        context->views->publish(listed);
-        return program(system, context);
-      });
+  cluster.node(node).set_next_program([=](caf::actor_system& system, const node_ptr& context) {
+    cluster_view listed;
+    listed.settings.text = further_settings;
+    for (const auto& each : names) listed.nodes.push_back({node_id_of(each), each});
+    std::const_pointer_cast<node_context>(context)->views = std::make_shared<view_cell>();
+    context->views->publish(listed);
+    return program(system, context);
+  });
   cluster.node(node).upgrade();
   cluster.node(node).restart();
 }
@@ -130,6 +131,16 @@ TEST(AutoInit, NeedsTheSettingOnEveryNode) {
   cluster.advance(4s);
   EXPECT_THAT(cluster.world().timeline().text(1000), HasSubstr("auto_init is off on c"));
   EXPECT_EQ(obstacle_of(cluster.init("c")), "");
+}
+
+// Node a's file would become the cluster's, which would then ask nobody to log in.
+TEST(AutoInit, RefusesFilesWithOtherSettings) {
+  simulated_cluster cluster{{}, counter_service};
+  restart_with_file(cluster, "c", {"a", "b", "c"}, /*auto_init=*/true,
+                    "[cluster]\nusers = 'users.toml'\n");
+  cluster.advance(4s);
+  EXPECT_TRUE(is_waiting(cluster, "a"));
+  EXPECT_THAT(obstacle_of(cluster.init("b")), HasSubstr("files of a and c differ in cluster."));
 }
 
 /// Interrupts `init` at the moment at which node b has stored the proposal.

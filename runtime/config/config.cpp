@@ -83,8 +83,16 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
 }
 
 /// Returns the fsync interval, or 0 for `durability = "fsync"`, which syncs before acknowledging.
-milliseconds read_sync_interval(const toml_reader& from) {
+/// Stored settings may still have an interval with several writers, which counts as "fsync".
+milliseconds read_sync_interval(const toml_reader& from, replication_pattern pattern,
+                                bool is_stored) {
   const bool interval = from.choice_or("durability", {"fsync", "interval"}, "fsync") == "interval";
+  if (interval && pattern != replication_pattern::leader_follower) {
+    if (is_stored) return milliseconds{0};
+    from.fail("durability",
+              "\"interval\" needs replication = \"leader-follower\"; write durability = \"fsync\", "
+              "without sync_interval_ms");
+  }
   if (!interval && from.has("sync_interval_ms"))
     from.fail("sync_interval_ms",
               "requires durability = \"interval\"; set that or remove this key");
@@ -128,7 +136,7 @@ void read_idempotency(const toml_reader& from, const timing& timing, service_con
 }
 
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
-                            const config_schema& schema) {
+                            const config_schema& schema, bool is_stored) {
   auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
   const bool passive = failover == "active-passive";
   std::vector<std::string> known{
@@ -151,7 +159,7 @@ service_config read_service(const std::string& name, const toml_reader& from, co
     service.conflicts = conflict_policy::siblings;
   service.client_coordinated =
       from.choice_or("coordinator", {"node", "client"}, "node") == "client";
-  service.sync_interval = read_sync_interval(from);
+  service.sync_interval = read_sync_interval(from, pattern.pattern, is_stored);
   read_lease(from, service);
   if (from.choice_or("state", {"memory", "rocksdb"}, "memory") == "rocksdb")
     service.state = state_kind::rocksdb;
@@ -172,7 +180,7 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
     const auto& known = schema.services;
     if (std::find(known.begin(), known.end(), name) == known.end())
       from.fail("", "this program has no such service; it has " + join_with_or(known));
-    out.services.push_back(read_service(name, from, out.timing, schema));
+    out.services.push_back(read_service(name, from, out.timing, schema, out.is_received));
   }
   for (const auto& name : schema.services)
     if (out.find_service(name) == nullptr)

@@ -137,18 +137,6 @@ TEST(Findings, AServiceThatAnUpgradeAddsStartsOnlyOnItsAssignedNodes) {
   expect_no_finding(plan);
 }
 
-TEST(Findings, ALogWithSeveralWritersThatIsSyncedAtIntervalsSurvivesAPowerFailure) {
-  for (const auto* pattern : {"'leader-leader'", "'leaderless'"}) {
-    auto plan = plan_for(
-        "a",
-        {{"service.kv",
-          {{"replication", pattern}, {"durability", "'interval'"}, {"sync_interval_ms", "2000"}}}});
-    plan.work = {"kv_tallies"};
-    plan.faults = {{1s, 10ms, fault_kind::crash, {"a"}}, {2s, 10ms, fault_kind::crash, {"a"}}};
-    expect_no_finding(plan);
-  }
-}
-
 TEST(Findings, AGroupThatIsSyncedAtIntervalsSurvivesAPowerFailureInItsFirstStart) {
   auto plan =
       plan_for("abc", {{"service.kv", {{"durability", "'interval'"}, {"partitions", "4"}}}});
@@ -335,11 +323,8 @@ TEST(Findings, AProxyForwardsToAReplicaThatHearsIt) {
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
-  auto plan = plan_for("abcde", {{"service.kv",
-                                  {{"replication", "'leaderless'"},
-                                   {"replicas", "1"},
-                                   {"durability", "'interval'"},
-                                   {"sync_interval_ms", "2000"}}}});
+  auto plan =
+      plan_for("abcde", {{"service.kv", {{"replication", "'leaderless'"}, {"replicas", "1"}}}});
   plan.requests = 0;
   plan.own_tables["d"] = plan.file.nodes.at("d");
   plan.own_tables["d"]["weight"] = "1000";  // Moves the replica to d.
@@ -465,9 +450,12 @@ TEST(Findings, AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
   auto plan = plan_for("abcd", {{"service.shop", {{"partitions", "2"}, {"replicas", "3"}}}});
   plan.starts_early = true;
   plan.commands = {{30ms, "remove", 0}};
-  plan.faults = {{0ms, 2500ms, fault_kind::crash, {"d"}},
-                 {1500ms, 100ms, fault_kind::clone, {"a", "c"}}};
-  expect_no_finding(plan, 12);
+  // Node d must take part in `init`, and then crash before its replicas have met the others.
+  for (auto at = 10ms; at <= 34ms; at += 4ms) {
+    plan.faults = {{at, 2500ms, fault_kind::crash, {"d"}},
+                   {1500ms, 100ms, fault_kind::clone, {"a", "c"}}};
+    expect_no_finding(plan, 2);
+  }
 }
 
 }  // namespace

@@ -4,64 +4,15 @@
 #include "runtime/ensure.hpp"
 #include "runtime/loss_journal/conflict_list.hpp"
 #include "runtime/mutants.hpp"
-#include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"
-#include "runtime/storage/redo/redo_log.hpp"
 
 #include <algorithm>
 
 namespace understudy::multi_writer {
 
 namespace {
-
-/// Returns true if valid records follow an invalid record of the log in `directory`.
-result<bool> has_hole(disk& storage, const std::string& directory) {
-  auto found = scan_log(storage, directory);
-  if (!found && found.error().code != errc::corrupted) return found.error();
-  return !found || found->damage;
-}
-
-/// Opens the log in `directory`, and tells it what may have happened to its unsynced records.
-///
-/// If the log is synced at intervals, a power failure can keep a later write and lose an earlier
-/// one. Such a hole looks like corruption. A file beside the log therefore names the boot in which
-/// the log was last written in that way. Raft keeps the same fact in its recovery state.
-///
-/// The hole may also be damage to synced records. A log that is cut off at a hole therefore counts
-/// as a copy, on which no quorum relies until the replica has caught up.
-result<opened_log> open_after_any_crash(const ports& node_ports, const std::string& directory,
-                                        log_options options) {
-  auto& storage = *node_ports.disk;
-  const auto path = directory + "/UNSYNCED";
-  const auto boot = std::to_string(storage.boot_id());
-  const auto previous = read_whole_file(storage, path, 64);
-  if (!previous && previous.error().code != errc::not_found) return previous.error();
-  const bool is_same_boot = previous && *previous == boot && boot != "0";
-  options.tail_state = previous ? unsynced_tail::cached : unsynced_tail::none;
-  if (previous && !is_same_boot) {
-    if (auto flushed = flush_redo_log(storage, options.redo.get(), directory); !flushed)
-      return flushed.error();
-    const auto is_cut_off = has_hole(storage, directory);
-    if (!is_cut_off) return is_cut_off.error();
-    if (*is_cut_off) {
-      if (const auto marked = distrust_log(storage, directory, log_trust::doubted); !marked)
-        return marked.error();
-      options.tail_state = unsynced_tail::lost;
-    }
-  }
-  auto opened = open_log_after_damage(node_ports, directory, options);
-  if (!opened) return opened;
-  // An outdated file is harmless, so a full disk does not stop a replica that has one.
-  if (options.sync_interval == duration{0}) {
-    if (previous) (void)storage.remove(path);
-  } else if (!is_same_boot) {
-    if (const auto marked = replace_file(storage, path, boot); !marked && !previous)
-      return marked.error();
-  }
-  return opened;
-}
 
 /// Returns the path of the empty file that shows that the replica has had a log.
 std::string log_marker_path(const group& replica_group) {
@@ -144,7 +95,7 @@ result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::s
 
 status store::recover(const ports& node_ports, const group& replica_group) {
   if (auto exists = check_log_exists(*node_ports.disk, replica_group); !exists) return exists;
-  auto opened = open_after_any_crash(node_ports, replica_group.directory, limits_.log);
+  auto opened = open_log_after_damage(node_ports, replica_group.directory, limits_.log);
   if (!opened) return opened.error();
   if (auto whole = check_log_end(node_ports, replica_group); !whole) return whole;
   create_log_marker(*node_ports.disk, replica_group);

@@ -31,13 +31,12 @@ class no_log final : public log_sink {
 
 class node {
  public:
-  explicit node(const std::string& name, duration sync_interval = {}) : name_(name) {
+  explicit node(const std::string& name) : name_(name) {
     ports_.clock = clock;
     ports_.executor = jobs;
     ports_.log = std::make_shared<no_log>();
     ports_.random = std::make_shared<seeded_random>(static_cast<std::uint64_t>(name[0]));
-    group_.limits.log = {
-        .segment_bytes = 4096, .cache_bytes = 1024, .sync_interval = sync_interval};
+    group_.limits.log = {.segment_bytes = 4096, .cache_bytes = 1024};
     group_.limits.retain = {.bytes = 0};
     group_.limits.chunk_bytes = 4096;
     open();
@@ -160,25 +159,6 @@ TEST(Store, FailsAfterTwoCorruptedReadsOfAnEntry) {
   EXPECT_TRUE(a.read({2}).empty());
   ASSERT_EQ(a.failures.size(), 1u);
   EXPECT_NE(a.failures[0].find(oldest), std::string::npos) << a.failures[0];
-}
-
-// Beyond the watermark, the hole may stem from the power failure, or from damage to synced writes.
-TEST(Store, DistrustsALogWithAHoleAfterAPowerFailure) {
-  node a{"a", 100ms};
-  a.put_many(6);
-  a.open();
-  a.image.lose_unsynced();
-  a.open();
-  EXPECT_FALSE(a.data->log().is_copied());
-  a.image.lose_unsynced();
-  for (const auto& file : a.image.list("n/leaders/log"))
-    if (file != "UNSYNCED" && a.image.corrupt_byte("n/leaders/log/" + file, 600)) break;
-  EXPECT_THROW(a.open(), std::runtime_error) << "before the watermark, a hole is damage";
-  ASSERT_TRUE(a.image.remove("n/leaders/log/WATERMARK"));
-  a.image.sync_directory("n/leaders/log");
-  a.image.lose_unsynced();
-  a.open();
-  EXPECT_TRUE(a.data->log().is_copied());
 }
 
 // Recovery could not read a log record of an unknown type, so the store must not log one.

@@ -282,6 +282,10 @@ TEST(ConfigError, RejectsInvalidModesAndCombinations) {
             "that or remove this key");
   EXPECT_EQ(after_cluster("durability = \"interval\"\nsync_interval_ms = 0\n"),
             "demo.toml:5: service.kv.sync_interval_ms: must be from 1 to 60000, is 0");
+  for (const std::string pattern : {"leader-leader", "leaderless"})
+    EXPECT_EQ(after_cluster("replication = \"" + pattern + "\"\ndurability = \"interval\"\n"),
+              "demo.toml:5: service.kv.durability: \"interval\" needs replication = "
+              "\"leader-follower\"; write durability = \"fsync\", without sync_interval_ms");
   EXPECT_EQ(after_cluster("replication = \"none\"\ndurability = \"interval\"\n"),
             "demo.toml:5: service.kv.durability: does not apply to replication = \"none\", which "
             "stores no records; remove this key");

@@ -122,6 +122,13 @@ TEST(Config, ParsesAcknowledgementAndDurability) {
   EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000})
       << "four leader heartbeats";
   EXPECT_EQ(acknowledged("").sync_interval, std::chrono::milliseconds{0});
+  for (const std::string pattern : {"leader-leader", "leaderless"}) {
+    const auto stored = understudy::parse_shared_settings(
+        "[cluster]\nname='x'\n[service.kv]\ndurability='interval'\nsync_interval_ms="
+        "20\nreplication='" +
+        pattern + "'");
+    EXPECT_EQ((*stored).services.at(0).sync_interval, std::chrono::milliseconds{0});
+  }
   EXPECT_EQ(acknowledged("durability='interval'\n").sync_interval, std::chrono::milliseconds{100});
   EXPECT_EQ(acknowledged("durability='interval'\nsync_interval_ms=20\n").sync_interval,
             std::chrono::milliseconds{20});

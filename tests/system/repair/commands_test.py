@@ -14,12 +14,12 @@ import unittest
 
 sys.dont_write_bytecode = True
 from harness import (AUCTION, KEYS_PER_MIB, LEADER_LEADER, LEADERLESS, LIMIT_S, ROCKSDB, TINY_LOG, OperatedCluster, main, measure,
-                     only_in_soak)
+                     only_in_soak, with_fast_writes)
 
 
 class Moves(unittest.TestCase):
     def test_can_be_paused_cancelled_and_sped_up(self, pattern=""):
-        with OperatedCluster(pattern + 'durability = "interval"\n' + TINY_LOG + "[moves]\nbytes_per_second = 65536",
+        with OperatedCluster(with_fast_writes(pattern) + TINY_LOG + "[moves]\nbytes_per_second = 65536",
                              partitions=2, joiners="d") as cluster:
             cluster.start("abc")
             cluster.wait_until_settled()

@@ -27,6 +27,11 @@ LEADER_LEADER, LEADERLESS, ROCKSDB = 'replication = "leader-leader"\n', 'replica
 only_in_soak = unittest.skipUnless(os.environ.get("UNDERSTUDY_SOAK"), "runs only in a soak")
 
 
+def with_fast_writes(pattern):
+    """Returns the service's keys `pattern`, without a sync for each write if the replication allows that."""
+    return pattern if LEADER_LEADER in pattern or LEADERLESS in pattern else pattern + 'durability = "interval"\n'
+
+
 def main():
     unittest.main(argv=[sys.argv[0], "-v", *sys.argv[3:]])
 

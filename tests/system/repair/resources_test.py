@@ -13,7 +13,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 from harness import (AUCTION, KEYS_PER_MIB, LEADER_LEADER, LEADERLESS, LIMIT_S, ROCKSDB, SMALL_LOG, OperatedCluster,
-                     enter_private_namespaces, fill_disk, main, measure, mount_disks, only_in_soak)
+                     enter_private_namespaces, fill_disk, main, measure, mount_disks, only_in_soak, with_fast_writes)
 
 
 def start_in_cgroup(cluster, node, mebibytes):
@@ -33,10 +33,10 @@ def peak_mebibytes(cluster, node):
 
 
 class FullMemory(unittest.TestCase):
-    SETTINGS = 'durability = "interval"\n[moves]\nrebuild_after_seconds = 2\n'
+    SETTINGS = '[moves]\nrebuild_after_seconds = 2\n'
 
     def test_makes_a_rebuild_wait_for_a_new_node(self, pattern="", limit=128):
-        with OperatedCluster(pattern + self.SETTINGS, "abcd", partitions=12, joiners="e") as cluster:
+        with OperatedCluster(with_fast_writes(pattern) + self.SETTINGS, "abcd", partitions=12, joiners="e") as cluster:
             for node in "abcd":
                 start_in_cgroup(cluster, node, limit)
             cluster.wait_until_settled()
@@ -62,7 +62,7 @@ class FullMemory(unittest.TestCase):
     @only_in_soak
     def test_is_not_exceeded_by_a_partial_rebuild_of_small_records(self, pattern="", limit=256):
         """Small records take much more memory than their snapshot. The client keeps writing during the rebuild."""
-        with OperatedCluster(pattern + self.SETTINGS + SMALL_LOG, "abcd", partitions=12) as cluster:
+        with OperatedCluster(with_fast_writes(pattern) + self.SETTINGS + SMALL_LOG, "abcd", partitions=12) as cluster:
             for node in "abcd":
                 start_in_cgroup(cluster, node, limit)
             cluster.wait_until_settled()
@@ -172,7 +172,7 @@ class FullDisks(unittest.TestCase):
 class SmallDisk(unittest.TestCase):
     @only_in_soak
     def test_gets_only_the_replicas_that_fit(self, pattern=""):
-        with OperatedCluster(pattern + 'durability = "interval"\n' + SMALL_LOG, joiners="de") as cluster:
+        with OperatedCluster(with_fast_writes(pattern) + SMALL_LOG, joiners="de") as cluster:
             cluster.start("abc")
             cluster.wait_until_settled()
             cluster.write(keys := range(24 * KEYS_PER_MIB))

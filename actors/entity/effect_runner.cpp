@@ -415,18 +415,15 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 
 void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
   const std::string destination{effect_destination(id.second)};
-  // The partitions share the slots. The one of `effect` is about to become free.
+  // The slot of `effect` is about to become free.
   const std::uint64_t free_slots =
       find_effect(destination)->concurrency - slots_.at(destination).total() + 1;
-  owner_.index.with(id.first, [&](partition_work& work) {
-    const auto queue = work.effects.find(destination);
-    const std::uint64_t count = queue == work.effects.end() ? 0 : queue->second.waiting_count();
-    const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
-    meters_[{id.first, destination}].on_progress(destination,
-                                                 {1, count - std::min(count, free_slots), awaiting,
-                                                  relay_.now() - active_.at(id).fetched_at},
-                                                 relay_.now(), relay_.node().timing.request_timeout,
-                                                 work.admission);
+  const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
+  owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
+    meters_[destination].on_progress(destination,
+                                     {1, waiting - std::min(waiting, free_slots), awaiting,
+                                      relay_.now() - active_.at(id).fetched_at},
+                                     relay_.now(), relay_.node().timing.request_timeout, admission);
   });
 }
 
@@ -493,9 +490,7 @@ void effect_runner::tick() {
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
   std::erase_if(meters_, [this](const auto& each) {
-    return owner_.index.with(each.first.first, [&](const partition_work& work) {
-      return work.load_of(each.first.second) == queue_load::idle;
-    });
+    return owner_.index.effect_load(each.first) == queue_load::idle;
   });
 }
 

@@ -131,8 +131,8 @@ class effect_runner {
   bool is_report_scheduled_ = false;
   /// By partition: the end of the pause after a failed fetch, as in a frozen cluster.
   std::map<std::uint32_t, time_point> paused_until_;
-  std::map<std::string, slot_usage, std::less<>> slots_;                   ///< By `SERVICE/EFFECT`.
-  std::map<std::pair<std::uint32_t, std::string>, backlog_meter> meters_;  ///< Also by partition.
+  std::map<std::string, slot_usage, std::less<>> slots_;  ///< By `SERVICE/EFFECT`, like `meters_`.
+  std::map<std::string, backlog_meter> meters_;
   /// The failed attempts whose commit has failed, as on a full disk, or whose stored delay this
   /// node is observing.
   std::map<effect_id, std::uint32_t> failures_;

@@ -582,6 +582,7 @@ class relay final : public node_actor {
   bool update_driver(std::uint32_t partition) {
     auto& since = partitions_[partition].driver_since;
     since = is_driver(partition) ? std::optional{since.value_or(now())} : std::nullopt;
+    owner_.index.with(partition, [&](auto& work) { work.is_driven = since.has_value(); });
     return since.has_value();
   }
 

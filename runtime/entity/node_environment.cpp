@@ -119,15 +119,11 @@ std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity
 }
 
 bool node_environment::admits_request(const std::string& entity) const {
-  const auto now = host_.node().ports.clock->now();
-  return owner_.index.with(partition_, [&](partition_work& work) {
-    return work.admission.admits(entity, now,
-                                 [&](std::string_view queue) { return work.load_of(queue); });
-  });
+  return owner_.index.admits(partition_, entity, host_.node().ports.clock->now());
 }
 
 void node_environment::count_opened_request(const std::string& entity) {
-  owner_.index.with(partition_, [&](auto& work) { work.admission.count_opened(entity); });
+  owner_.index.count_opened(partition_, entity);
 }
 
 void node_environment::supervise(work_id work, const char* label, std::string_view key,

@@ -126,12 +126,50 @@ std::optional<std::int64_t> schedule::next_wake_ms() const {
   return queue_.empty() ? std::nullopt : std::optional{queue_.begin()->first};
 }
 
-queue_load partition_work::load_of(std::string_view queue) const {
-  const auto effect = effects.find(queue);
-  if (effect == effects.end())
-    return channels.contains(queue) ? queue_load::backlogged : queue_load::idle;
-  if (effect->second.has_backlog()) return queue_load::backlogged;
-  return effect->second.first_attempt_count() > 0 ? queue_load::busy : queue_load::idle;
+const effect_queue* work_index::driven_queue(const partition_work& work,
+                                             std::string_view destination) {
+  const auto found = work.effects.find(destination);
+  return work.is_driven && found != work.effects.end() ? &found->second : nullptr;
+}
+
+queue_load work_index::load_of(std::string_view destination) const {
+  auto load = queue_load::idle;
+  for (const auto& work : partitions_)
+    if (const auto* queue = driven_queue(work, destination)) {
+      if (queue->has_backlog()) return queue_load::backlogged;
+      if (queue->first_attempt_count() > 0) load = queue_load::busy;
+    }
+  return load;
+}
+
+std::uint64_t work_index::waiting_count(std::string_view destination) const {
+  std::uint64_t count = 0;
+  for (const auto& work : partitions_)
+    if (const auto* queue = driven_queue(work, destination)) count += queue->waiting_count();
+  return count;
+}
+
+queue_load work_index::effect_load(std::string_view destination) const {
+  const std::lock_guard lock{mutex_};
+  return load_of(destination);
+}
+
+bool work_index::admits(std::uint32_t partition, std::string_view entity, time_point now) {
+  const std::lock_guard lock{mutex_};
+  auto& work = partitions_.at(partition);
+  const auto channel_load = [&](std::string_view channel) {
+    return work.channels.contains(channel) ? queue_load::backlogged : queue_load::idle;
+  };
+  return work.admission.admits(entity, now, channel_load) &&
+         (!work.is_driven ||
+          effect_admission_.admits(entity, now, std::bind_front(&work_index::load_of, this)));
+}
+
+void work_index::count_opened(std::uint32_t partition, std::string_view entity) {
+  with(partition, [&](partition_work& work) {
+    work.admission.count_opened(entity);
+    if (work.is_driven) effect_admission_.count_opened(entity);
+  });
 }
 
 void work_index::reset(std::uint32_t partition) {
@@ -200,7 +238,11 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       update_tally(work.tally, key, value);
       return false;
     case section::request:
-      if (!value) work.admission.count_closed(key.name.substr(0, key.name.find('\0')));
+      if (!value) {
+        const auto entity = key.name.substr(0, key.name.find('\0'));
+        work.admission.count_closed(entity);
+        if (work.is_driven) effect_admission_.count_closed(entity);
+      }
       update_tally(work.tally, key, value);
       return false;
     case section::timer: update_tally(work.tally, key, value); [[fallthrough]];

@@ -106,14 +106,13 @@ struct partition_work {
   /// The entity types that the records have and the program lacks, each with a bounded sample of
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
   std::map<std::string, std::set<std::uint64_t>> unknown_entity_types = {};
-  std::string park_rules = {};  ///< The serialized ParkRules, or empty.
-  flow_admission admission = {};
+  std::string park_rules = {};    ///< The serialized ParkRules, or empty.
+  bool is_driven = false;         ///< True while this node's relay does the partition's work.
+  flow_admission admission = {};  ///< What the channels allow. See also work_index::admits().
 
   bool has_pending_work() const {
     return !channels.empty() || timers.size() > 0 || !effects.empty();
   }
-  /// Returns the load of the channel `queue`, or of the first attempts of the effect `queue`.
-  queue_load load_of(std::string_view queue) const;
 };
 
 /// The totals of one service on one node, for status and metrics.
@@ -195,6 +194,24 @@ class work_index {
   /// Sets outbox_status::blocked.
   void set_blocked(std::string reason);
 
+  /// Returns true if `entity` may open another request in `partition`.
+  ///
+  /// The partitions that this node drives share the slots of an effect, and therefore also its
+  /// allowance. With an allowance for each, 32 partitions would each keep their own backlog, and an
+  /// accepted flow would wait behind all of them.
+  bool admits(std::uint32_t partition, std::string_view entity, time_point now);
+  /// See flow_admission::count_opened().
+  void count_opened(std::uint32_t partition, std::string_view entity);
+  /// Returns the load of the first attempts of the effect `destination`, in the driven partitions.
+  queue_load effect_load(std::string_view destination) const;
+  /// Calls `f(flow_admission&, std::uint64_t waiting)` under the index's lock, with the allowances
+  /// of the effects and the number of first attempts for `destination` that wait on this node.
+  template <class F>
+  void with_effect_admission(std::string_view destination, F&& f) {
+    const std::lock_guard lock{mutex_};
+    f(effect_admission_, waiting_count(destination));
+  }
+
   /// Calls `f(partition_work&)` under the index's lock, and returns the result of `f`. `f` must not
   /// call the index.
   template <class F>
@@ -211,12 +228,18 @@ class work_index {
                            std::optional<std::string_view> value, const record_getter& get);
   void update_flow(partition_work& work, std::string_view owner,
                    std::optional<std::string_view> value) const;
+  /// Returns the queue for `destination` if this node drives `work`, or else null.
+  static const effect_queue* driven_queue(const partition_work& work, std::string_view destination);
+  // These two functions require the lock.
+  queue_load load_of(std::string_view destination) const;
+  std::uint64_t waiting_count(std::string_view destination) const;
 
   const record_kinds& kinds_;
   std::span<const detail::receiver_info> receivers_;
   std::int64_t reply_retention_ms_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
+  flow_admission effect_admission_;
   std::string blocked_;
   std::int64_t effect_updates_ = 0;  ///< See effect_queue::put().
   std::size_t kept_bytes_ = 0;       ///< The size of all kept messages.

@@ -1,7 +1,7 @@
 #pragma once
-/// Limits the open requests of an overloaded entity type in one partition, with a window as in
-/// TCP: a request may open for each request that closes. Each overloaded queue that the type awaits
-/// widens or narrows the window at intervals (backlog_meter.hpp).
+/// Limits the open requests of an overloaded entity type, with a window as in TCP: a request may
+/// open for each request that closes. Each overloaded queue that the type awaits widens or narrows
+/// the window at intervals (backlog_meter.hpp).
 ///
 /// Rejecting calls only while a queue is long would not suffice. A flow reaches the queue several
 /// commits after its admission. Whenever the queue was short, all offered calls would enter for

@@ -212,8 +212,7 @@ void overload_for_two_minutes(std::uint32_t partitions) {
   shop.cluster->allow_failure("503");
   for (int i = 0; i < 40 * 120; ++i, shop.cluster->advance(25ms)) shop.place(std::to_string(i));
   EXPECT_GE(shop.count("ship"), 16u * 120 / 2);
-  // Each partition measures its backlog alone, so more partitions leave a longer queue.
-  shop.cluster->advance(partitions == 1 ? 15s : 60s);
+  shop.cluster->advance(15s);
   EXPECT_EQ(shop.count("refund"), 0u);
   EXPECT_EQ(shop.count("ship"), shop.count("charge"));
   int retries = 0;

@@ -133,6 +133,11 @@ std::optional<leadership> cluster_invariants::latest_leadership(std::string_view
   return leadership{epoch, node};
 }
 
+std::string cluster_invariants::leader_in(std::string_view service, understudy::epoch term) const {
+  const auto* group = find(service);
+  return group != nullptr && group->leaders.contains(term) ? group->leaders.at(term) : "";
+}
+
 log_index cluster_invariants::commit_index(std::string_view service) const {
   const auto* group = find(service);
   return {group == nullptr ? 0 : group->entry_digests.size()};

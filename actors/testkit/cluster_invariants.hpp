@@ -59,6 +59,8 @@ class cluster_invariants {
   /// Returns the leader of the highest epoch so far in the group `service`, or nullopt before the
   /// first election.
   std::optional<leadership> latest_leadership(std::string_view service) const;
+  /// Returns the first node that has led the group `service` in `term`, or an empty string.
+  std::string leader_in(std::string_view service, understudy::epoch term) const;
   /// Returns the highest index that any replica of the group `service` has committed.
   log_index commit_index(std::string_view service) const;
   /// Returns the voter set that each replica of the group `service` last reported, including

@@ -143,8 +143,10 @@ std::optional<std::string> elastic_operator::check_view(sim::node& host, const v
   if (current->version > newest_->version) newest_ = current;
   if (current->is_provisional) return std::nullopt;
   const auto subject = "version " + std::to_string(current->version) + " of the cluster view";
-  if (*versions_.try_emplace(current->version, current).first->second != *current)
+  if (*versions_.try_emplace(current->version, current).first->second != *current) {
+    has_forked_ = true;
     return host.name() + " and another node disagree about " + subject;
+  }
   const auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(host.disk()));
   if (auto stored = load_view(*disk); stored && stored->version < current->version)
     return host.name() + " uses " + subject + " before it has stored that version";

@@ -31,6 +31,8 @@ class elastic_operator {
 
   /// Returns the newest view that any node has used.
   view_ptr view() const { return newest_; }
+  /// Returns true if two nodes have used different views with the same version.
+  bool has_forked() const { return has_forked_; }
   /// Describes a command or a move that has not ended, or returns an empty string.
   std::string describe_pending_work();
   /// Runs the simulation until no work is pending. Returns false if `limit` was reached first.
@@ -50,6 +52,7 @@ class elastic_operator {
   std::map<std::string, view_ptr> checked_;     ///< The last checked view of each node.
   std::map<std::uint64_t, view_ptr> versions_;  ///< The first copy of each committed version.
   std::size_t pending_commands_ = 0;
+  bool has_forked_ = false;
 };
 
 }  // namespace understudy

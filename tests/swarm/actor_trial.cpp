@@ -316,7 +316,11 @@ bool actor_trial::finish(duration limit) {
 }
 
 void actor_trial::settle(duration limit) {
-  const auto problem = cluster_.await([this] { return find_unsettled_actor(); }, limit);
+  auto problem = cluster_.await([this] { return find_unsettled_actor(); }, limit);
+  // A preferred node on which the singleton has kept failing stays away for up to 32 restart
+  // windows.
+  if (!problem.empty() && cluster_.console().finds(finding_code::singleton_failed))
+    problem = cluster_.await([this] { return find_unsettled_actor(); }, 32 * actor_restarts.window);
   if (!problem.empty()) require_of_actors(problem + "\n" + cluster_.console().status());
 }
 

@@ -11,6 +11,7 @@
 #include "runtime/config/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/ports/whole_file.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
 
 #include <fmt/ranges.h>
 
@@ -524,12 +525,14 @@ void cluster_operator::remove_misconfigured_nodes() {
 void cluster_operator::follow_advice() {
   // A fault has put the disk of a replaced or removed machine into a member.
   for (const auto& name : cluster_.damage.has_lost_disk ? cluster_.members() : names{}) {
-    const auto is_excluded = [&](exclusion what) {
-      return cluster_.world().node(name).exit_message().find(former_member_text(name, what)) !=
-             std::string::npos;
-    };
-    if (is_excluded(exclusion::directory) ||
-        (cluster_.machines.at(name).joined && is_excluded(exclusion::node)))
+    auto& node = cluster_.world().node(name);
+    if (node.running()) continue;
+    const auto member =
+        check_membership(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk())));
+    // Only a node that has joined can have had a predecessor of the same name.
+    if (!member && member.error().code == errc::wrong_owner &&
+        (cluster_.machines.at(name).joined ||
+         member.error().text != former_member_text(name, exclusion::node)))
       cluster_.reset(name);
   }
   for (const auto& [name, files] : cluster_.damage.files)

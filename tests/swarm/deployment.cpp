@@ -146,14 +146,22 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
             .first;
     damage.has_repeated_vote |= damage.may_have_forked() && first->second != host.start_count();
   }
-  // A leader does not count the time in its handlers against its followers.
+  // A leader does not count the time in its own handlers against its followers, nor the time in
+  // theirs. A follower that is in a handler can say that it lives, but not that it has voted.
+  const auto lately = world_.now() - config().timing.heartbeat;
   const bool is_busy =
-      host.current_incarnation()->busy_until + config().timing.heartbeat > world_.now();
+      host.current_incarnation()->busy_until > lately ||
+      (state.role == "leader" && std::ranges::any_of(world_.nodes(), [&](const std::string& name) {
+         auto& each = world_.node(name);
+         return each.running() && each.current_incarnation()->busy_heartbeats_until > lately &&
+                std::ranges::count(state.members.first(state.voters), node_id_of(name)) > 0;
+       }));
   auto violation = invariants_.check_replica(host.name(), host.start_count(), replica, world_.now(),
                                              host.paused() || is_busy);
   if (!violation) return std::nullopt;
-  damage.has_repeated_vote |=
-      damage.may_have_forked() && violation->find("two leaders") != std::string::npos;
+  const auto first_leader = invariants_.leader_in(state.service, state.epoch);
+  damage.has_repeated_vote |= damage.may_have_forked() && state.role == "leader" &&
+                              !first_leader.empty() && first_leader != host.name();
   if (damage.has_lost_commits) excuses_.observe(*view());
   const bool is_excused =
       damage.has_lost_commits &&

@@ -56,6 +56,8 @@ struct damage {
   bool has_hidden_rollback = false;
   /// True if such a rollback has given an epoch two leaders, after which nothing is promised.
   bool has_repeated_vote = false;
+  /// True if the latest probe has found other voters in the metadata group than the view assigns.
+  bool has_other_metadata_voters = false;
   /// The nodes that have lost their disk, and have not been ready since. The value is the time
   /// until which the disk may lose more.
   std::map<std::string, duration> recovering;
@@ -82,6 +84,7 @@ class deployment {
   const cluster_config& config() const { return versions_.front(); }
   /// Returns the newest view of any node.
   view_ptr view() const { return views_.view(); }
+  bool has_forked_view() const { return views_.has_forked(); }
   /// Returns the nodes of view().
   names members() const;
   /// Returns the members that accept connections.

@@ -133,8 +133,10 @@ std::string find_broken_replica_of(deployment& cluster, const std::string& group
       return !cluster.view()->find(each) && std::ranges::count(voters, each) == 0;
     });
     if (!row.is_moving() && state.entries_digest == 0 &&
-        !std::ranges::is_permutation(voters, assigned))
+        !std::ranges::is_permutation(voters, assigned)) {
+      cluster.damage.has_other_metadata_voters = group == metadata_group_name;
       return fmt::format("the voters of {} on {} differ from the assignment", group, name);
+    }
     if (compares_records && state.role == "catching up")
       return name + " counts for no quorum of " + group;
     if (compares_records && !state.witness) digests.insert(replica->state_digest());
@@ -143,6 +145,7 @@ std::string find_broken_replica_of(deployment& cluster, const std::string& group
 }
 
 std::string find_broken_replica(deployment& cluster, bool compares_records) {
+  cluster.damage.has_other_metadata_voters = false;
   const auto view = cluster.view();
   for (const auto& [name, placement] : view->placements) {
     const bool is_upgrading = std::ranges::any_of(view->nodes, [&](const peer& each) {

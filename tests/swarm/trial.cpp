@@ -125,11 +125,10 @@ class trial {
   /// Returns true if an undetectable disk rollback has forked the history, after which nothing is
   /// promised. In the metadata group, a fork shows as two cluster views with the same version. If
   /// the image is from a time when its node was the only voter, that node leads a group of its own.
-  bool is_void(std::string_view finding) const {
+  bool is_void() const {
     return cluster_.damage.has_repeated_vote ||
            (cluster_.damage.may_have_forked() &&
-            (finding.find("and another node disagree about version") != finding.npos ||
-             finding.find("the voters of _metadata on") != finding.npos));
+            (cluster_.has_forked_view() || cluster_.damage.has_other_metadata_voters));
   }
   std::string timeline() {
     return world().timeline().text(SIZE_MAX) +
@@ -543,7 +542,7 @@ trial_result run_trial(const scenario& plan) {
     result.finding = error.what();
   }
   if (!running) return result;
-  if (running->is_void(result.finding)) result.finding.clear();
+  if (running->is_void()) result.finding.clear();
   result.stats = running->stats();
   result.coverage = running->world().coverage();
   if (!result.finding.empty()) result.timeline = running->timeline();

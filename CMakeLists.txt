@@ -39,6 +39,7 @@ endif()
 include(UnderstudyDependencies)
 include(UnderstudyTarget)   # Compiler options, and the functions that define libraries and programs.
 include(UnderstudySchemas)  # understudy_schemas(), which compiles .capnp files into a library.
+include(UnderstudyRebuilds) # understudy_fast_rebuilds(), for the programs of users.
 include(UnderstudyEmbed)    # understudy_embed(), which compiles other files into a program.
 set_property(GLOBAL PROPERTY UNDERSTUDY_SCHEMAS ${PROJECT_SOURCE_DIR}/runtime/include)  # For "/understudy/merge.capnp".
 

@@ -53,5 +53,6 @@ write_basic_package_version_file(${CMAKE_BINARY_DIR}/understudyConfigVersion.cma
                                  COMPATIBILITY SameMinorVersion)
 install(FILES ${CMAKE_BINARY_DIR}/understudyConfig.cmake
               ${CMAKE_BINARY_DIR}/understudyConfigVersion.cmake
-              cmake/FindCAF.cmake cmake/UnderstudyDependencies.cmake cmake/UnderstudyEmbed.cmake cmake/UnderstudySchemas.cmake
+              cmake/FindCAF.cmake cmake/UnderstudyDependencies.cmake cmake/UnderstudyEmbed.cmake cmake/UnderstudyRebuilds.cmake
+              cmake/UnderstudySchemas.cmake
         DESTINATION ${package_dir})

@@ -97,11 +97,14 @@ class node_announcer final : public node_actor {
     if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(cluster_->shared_settings))
       if (const auto keys = keys_of(compare_settings(
               cluster_->shared_settings, with_removed_services(own, cluster_->shared_settings)));
-          !keys.empty())
-        report(
-            fmt::format("uses the cluster's settings, from which {0} differs in {1}; if the file "
-                        "is newer, run `settings apply --config {0}`",
-                        cluster_->file, fmt::join(keys, ", ")));
+          !keys.empty()) {
+        const auto change = check_settings_change(cluster_->shared_settings, own);
+        report(fmt::format(
+            "uses the cluster's settings, from which {} differs in {}; {}", cluster_->file,
+            fmt::join(keys, ", "),
+            change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
+                   : change.error().text));
+      }
     if (!cluster_->file_users.empty() && cluster_->file_users != shared->users.text)
       report("uses the cluster's users, and ignores " + cluster_->users +
              ", which differs; change users with the command `users`");

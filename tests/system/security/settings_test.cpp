@@ -151,8 +151,8 @@ TEST_F(SharedSettings, OverruleTheOldFileOfANodeWithAnEmptyDisk) {
   edit("[service.kv]\n", "[service.kv]\npartitions = 4\n");
   wipe("c");
   cluster.start("c");
-  EXPECT_TRUE(cluster.logs(
-      "differs in service.kv.partitions; if the file is newer, run `settings apply", "c"));
+  EXPECT_TRUE(cluster.logs("differs in service.kv.partitions; \"kv\" has replication = ", "c"));
+  EXPECT_THAT(cluster.output("c"), Not(HasSubstr("settings apply"))) << "which would refuse";
   ASSERT_TRUE(cluster.is_ready("c"));
   EXPECT_FALSE(logs_in("c", "reader"));
   EXPECT_THAT(cluster.output("c"), Not(HasSubstr("starts again")));

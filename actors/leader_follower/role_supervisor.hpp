@@ -36,6 +36,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
  public:
   role_supervisor(caf::actor_config& config, node_ptr node, group_ptr group);
 
+  const char* name() const override { return "role supervisor"; }
   void on_exit() override;
 
  protected:

@@ -28,6 +28,7 @@
 #include "runtime/cluster/link_table.hpp"
 #include "runtime/mutants.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/supervision/child_registry.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/send.hpp>
@@ -46,7 +47,7 @@ using multi_writer::rerouted_rejection;
 /// rounds overlap after this time.
 constexpr duration round_linger_max = std::chrono::milliseconds{2};
 
-class coordinator final : public node_actor {
+class coordinator final : public node_actor, public parent_actor {
  public:
   coordinator(caf::actor_config& config, node_ptr context, multi_writer::group replica_group,
               settings options)
@@ -337,6 +338,7 @@ class coordinator final : public node_actor {
   void start_replica() {
     replica_ = spawn_replica(system(), shared_node(), group_, handle());
     monitor(replica_);
+    registry_->show_only("replica");
     for (std::size_t i = 0; i < group_.service.periodic_tasks().size(); ++i)
       schedule_task(i, false);
   }

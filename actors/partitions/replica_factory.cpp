@@ -61,7 +61,7 @@ class quiet_sink final : public log_sink {
   void write(severity level, std::string_view text,
              std::initializer_list<log_field> fields) override {
     if (level == severity::event)
-      next_->write(severity::debug, "metadata_group", {{"event", std::string{text}}});
+      next_->write(severity::debug, "metadata_group", {{"text", std::string{text}}});
     else
       next_->write(level, text, fields);
   }

@@ -13,6 +13,8 @@
 #include <understudy/actor.hpp>
 
 #include "actors/replica/supervised_role.hpp"
+#include "runtime/caf/version.hpp"
+#include "runtime/supervision/child_registry.hpp"
 
 #include <caf/send.hpp>
 
@@ -24,7 +26,7 @@ namespace understudy {
 /// `RoleEnded` is the message that a role passes to supervised_role::hand_over(). The type of its
 /// member `next` enumerates the roles, and has the functions to_string() and is_valid_transition().
 template <class RoleEnded>
-class basic_role_supervisor : public node_actor {
+class basic_role_supervisor : public node_actor, public parent_actor {
  public:
   using role_type = decltype(RoleEnded::next);
 
@@ -66,6 +68,7 @@ class basic_role_supervisor : public node_actor {
     log_role(severity::info, "role_started", previous.reason);
     actor_ = spawn_role(std::move(previous));
     monitor(actor_);
+    registry_->show_only(to_string(role_));
     for (auto* queue : {returned_.get(), &waiting_})
       for (auto& msg : queue->take()) forward(std::move(msg));
   }
@@ -94,10 +97,12 @@ class basic_role_supervisor : public node_actor {
   void on_role_down(const caf::down_msg& down) {
     if (!actor_ || down.source != actor_.address()) return;
     actor_ = nullptr;
+    registry_->show_only({});
     if (ended_) return on_role_exited(*std::exchange(ended_, std::nullopt));
     if (is_stopping()) return quit();
-    log_role(severity::error, "role_crashed", caf::to_string(down.reason));
-    fail(to_string(role_) + " crashed: " + caf::to_string(down.reason));
+    const auto reason = exit_reason_text(system(), down.reason);
+    log_role(severity::error, "role_crashed", reason);
+    fail(to_string(role_) + " crashed: " + reason);
   }
 
   void log_role(severity level, std::string_view event, const std::string& reason) {

@@ -128,6 +128,7 @@ void manager::on_construction_failed(const std::string& reason) {
 
 void manager::on_instance_started(start_reason reason, node_id from) {
   monitor(instance_);
+  registry_->show_only(singleton_.name);
   if (node().observer) node().observer->on_actor_started(singleton_.name, instance_);
   // The cause of earlier failures may be gone, and a move would cost a working instance its data.
   report_to_group(workload_state::working);
@@ -172,6 +173,7 @@ void manager::release(bool force, completion callback) {
 void manager::on_down(const caf::down_msg& down) {
   if (!instance_ || down.source != instance_.address()) return;
   instance_ = nullptr;
+  registry_->show_only({});
   const auto expected_exit = stopping_ || !lease_ || !lease_->is_valid(now());
   set_live_gauge(false);
   if (expected_exit) return on_instance_stopped();

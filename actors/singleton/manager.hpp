@@ -26,6 +26,7 @@
 #include "actors/singleton/lease.hpp"
 #include "runtime/config/singleton_config.hpp"
 #include "runtime/ports/vip_manager.hpp"
+#include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 
 #include <memory>
@@ -34,7 +35,7 @@
 
 namespace understudy::singletons {
 
-class manager final : public node_actor {
+class manager final : public node_actor, public parent_actor {
  public:
   /// The completion callback of acquire() or release(), and the actor in whose context the callback
   /// runs.

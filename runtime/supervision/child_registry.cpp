@@ -16,10 +16,11 @@ std::uint64_t child_registry::start_count(std::string_view name) const {
 
 std::vector<child_registry::child_summary> child_registry::summarize() const {
   std::lock_guard lock{mutex_};
+  if (!only_child_.empty()) return {child_summary{only_child_, true}};
   std::vector<child_summary> all(children_.size());
   for (const auto& [name, child] : children_)
-    all[child.position] = {name, static_cast<bool>(child.actor),
-                           child.start_count > 0 ? child.start_count - 1 : 0, child.last_failure,
+    all[child.position] = {child.kind.empty() ? name : name + ": " + child.kind,
+                           static_cast<bool>(child.actor), child.restarts, child.last_failure,
                            child.actor ? child.children : nullptr};
   return all;
 }
@@ -29,12 +30,18 @@ child_registry::entry& child_registry::find_or_add(std::string_view name) {
 }
 
 void child_registry::set(std::string_view name, caf::actor actor,
-                         std::shared_ptr<const child_registry> children) {
+                         std::shared_ptr<const child_registry> children, std::string_view kind) {
   std::lock_guard lock{mutex_};
   auto& child = find_or_add(name);
   child.actor = std::move(actor);
   child.children = std::move(children);
-  ++child.start_count;
+  if (child.start_count++ > 0 && child.kind == kind) ++child.restarts;
+  child.kind = kind;
+}
+
+void child_registry::show_only(std::string_view name) {
+  std::lock_guard lock{mutex_};
+  only_child_ = name;
 }
 
 void child_registry::record_failure(std::string_view name, std::string reason) {

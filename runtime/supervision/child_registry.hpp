@@ -23,7 +23,7 @@ class child_registry {
     bool is_running = false;
     std::uint64_t restarts = 0;
     std::string last_failure = {};  ///< Empty if the child has never failed.
-    /// The child's own children. Null unless the child is a running supervisor.
+    /// The child's own children. Null unless the child is a running parent_actor.
     std::shared_ptr<const child_registry> children = {};
   };
 
@@ -34,9 +34,13 @@ class child_registry {
   /// Returns the children that have started or failed, in the order of their first attempt.
   std::vector<child_summary> summarize() const;
 
-  /// Records a start. `children` is the child's own registry if the child is a supervisor.
+  /// Records a start. `children` is the child's own registry if the child is a parent_actor. `kind`
+  /// is set if different actors can fill this place. A change of the kind is no restart.
   void set(std::string_view name, caf::actor actor,
-           std::shared_ptr<const child_registry> children = {});
+           std::shared_ptr<const child_registry> children = {}, std::string_view kind = {});
+  /// Replaces all children by the running child `name`, or by none if `name` is empty. The child
+  /// appears only in summarize(), so the registry does not keep its actor alive.
+  void show_only(std::string_view name);
   void record_failure(std::string_view name, std::string reason);
   void clear(std::string_view name);
   /// Kills all running children immediately.
@@ -46,7 +50,9 @@ class child_registry {
   struct entry {
     std::size_t position = 0;
     caf::actor actor = {};
+    std::string kind = {};
     std::uint64_t start_count = 0;
+    std::uint64_t restarts = 0;
     std::string last_failure = {};
     std::shared_ptr<const child_registry> children = {};
   };
@@ -54,6 +60,20 @@ class child_registry {
 
   mutable std::mutex mutex_;
   std::map<std::string, entry, std::less<>> children_;
+  std::string only_child_;  ///< See show_only().
+};
+
+/// A base class of the actors that run other actors, which then appear in the supervision tree.
+class parent_actor {
+ public:
+  explicit parent_actor(
+      std::shared_ptr<child_registry> children = std::make_shared<child_registry>())
+      : registry_(std::move(children)) {}
+
+  std::shared_ptr<const child_registry> registry_of_children() const { return registry_; }
+
+ protected:
+  const std::shared_ptr<child_registry> registry_;
 };
 
 }  // namespace understudy

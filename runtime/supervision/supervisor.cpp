@@ -37,10 +37,10 @@ supervisor_handle spawn_supervisor(caf::actor_system& system, const node_ptr& no
 supervisor::supervisor(caf::actor_config& config, node_ptr node, supervisor_spec spec,
                        std::shared_ptr<child_registry> registry)
     : node_actor(config, std::move(node)),
+      parent_actor(std::move(registry)),
       name_(std::move(spec.name)),
       strategy_(spec.strategy),
       policy_(spec.policy),
-      registry_(std::move(registry)),
       window_(policy_) {
   children_.reserve(spec.children.size());
   for (auto& each : spec.children) children_.emplace_back().spec = std::move(each);
@@ -101,9 +101,13 @@ bool supervisor::start(std::size_t index) {
   }
   ++entry.generation;
   entry.state = phase::running;
-  const auto* nested =
-      dynamic_cast<supervisor*>(caf::actor_cast<caf::abstract_actor*>(entry.actor));
-  registry_->set(entry.spec.name, entry.actor, nested != nullptr ? nested->registry_ : nullptr);
+  const auto* started = caf::actor_cast<caf::abstract_actor*>(entry.actor);
+  const auto* parent = dynamic_cast<const parent_actor*>(started);
+  // The factory of a managed child chooses among several actors, such as a replica and a proxy.
+  const auto* chosen =
+      entry.spec.restart == restart::managed ? dynamic_cast<const node_actor*>(started) : nullptr;
+  registry_->set(entry.spec.name, entry.actor, parent ? parent->registry_of_children() : nullptr,
+                 chosen ? chosen->name() : "");
   monitor(entry.actor);
   return true;
 }

@@ -73,7 +73,7 @@ supervisor_handle spawn_supervisor(
 /// exits with this reason logs `text`, stops all children and fails.
 caf::error permanent_failure(const std::string& text);
 
-class supervisor : public node_actor {
+class supervisor : public node_actor, public parent_actor {
  public:
   supervisor(caf::actor_config& config, node_ptr node, supervisor_spec spec,
              std::shared_ptr<child_registry> registry);
@@ -132,7 +132,6 @@ class supervisor : public node_actor {
   understudy::strategy strategy_;
   restart_policy policy_;
   std::vector<child> children_;
-  std::shared_ptr<child_registry> registry_;
   supervision::restart_window window_;
 
   static constexpr std::size_t no_child = static_cast<std::size_t>(-1);

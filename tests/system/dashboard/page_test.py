@@ -24,6 +24,10 @@ PATTERNS = {
     "singleton": ("[singleton.tickets]\nheartbeat_ms = 100\nlease_ms = 1500", http_client("/api/v1/services/tickets/Take"), ["passive", "passive", "active"], False),
 }
 
+TREE_ROWS = {"leader-follower": "|replica kv: role supervisor|{role}|", "leader-leader": "|replica kv: leader-leader replica|",
+             "leaderless": "|replica kv: leaderless coordinator|replica|", "none": ": stateless worker|",
+             "singleton": "|role supervisor|{role}|"}
+
 
 class Scenario:
     def __init__(self, options, cluster, page):
@@ -55,6 +59,19 @@ class Scenario:
         assert name == "open" or self.options.within is None or delay <= self.options.within, "the page is late"
         wait_for("the command status to print the same verdict", self.status_agrees)
 
+    def check_tree(self, nodes):
+        """The supervision tree of each of `nodes` shows the actor of the role that the node has now."""
+        def shows_role(node):
+            rows = self.page.run(f"""const choice = document.querySelector('#tree-node');
+                choice.value = '{node}';
+                choice.dispatchEvent(new Event('change'));
+                return [...document.querySelectorAll('#tree li')].map(row => row.innerText.trim()).join('|')""")
+            role = shown_state(self.page)["roles"]["abc".index(node)]
+            return TREE_ROWS[self.options.pattern].format(role=role) in rows
+        for each in nodes:
+            wait_for(f"the tree of node {each} to show its role", lambda: shows_role(each))
+        assert "metadata_group" not in self.page.text("#events")
+
     def status_agrees(self):
         verdict = (self.cluster.overview("c") or {}).get("verdict")
         printed = self.cluster.run("status", "--config", "cluster.toml")
@@ -84,7 +101,9 @@ class Scenario:
             wait_for("requests in the chart", lambda: self.page.run(
                 "return Chart.getChart('rate').data.datasets.at(-1).data.filter(point => point.y > 0).length >= 2"))
             has_failover = shown_state(self.page)["roles"] in (["leader", "follower", "follower"], ["active", "passive", "passive"])
+            self.check_tree("abc")
             self.step("kill a", lambda: cluster.kill("a"), "degraded", "a")
+            self.check_tree("bc")
             assert not has_failover or any("a became unreachable" in each for each in shown_state(self.page)["outages"])
             self.step("kill b", lambda: cluster.kill("b"), "degraded" if self.serves_alone else "unavailable", "ab")
             # With so many failed requests, a figure that ignored them would be off by more than one percentage point.

@@ -126,8 +126,6 @@ class Scenario:
         self.check_inspection()
         events = self.send("operate", "/api/v1/cluster")[1]
         assert "action=POST " in events and "action=GET " not in events
-        assert not self.exists("#tree-details[open]")
-        self.page.run("document.querySelector('#tree-details summary').click()")
         self.shows("#tree-details[open] #tree", "relay kv")
         self.save("operator")
         self.page.emulate(360, 3600, "dark")

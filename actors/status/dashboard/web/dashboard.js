@@ -126,13 +126,17 @@ function showData({services}) {
       outbox ? number(outbox.timers) : "–", outbox ? flagged(outbox.dead_letters) : "–"]}))));
 }
 
+// The role actors, which replace each other in a failover.
+const ROLE_COLOURS = new Map([["leader", "leads"], ["active", "leads"], ["follower", "follows"], ["passive", "follows"], ["candidate", "waits"]]);
+
 function showTree({nodes}) {
   offer(byId("tree-node"), nodes.map(({name}) => [name, `node ${name}`]));
   const node = nodes.find(each => each.name === byId("tree-node").value);
   const actors = node.actors ?? [];
   show(byId("tree"), node.stale && h("p.warn", actors.length === 0 ? "This node has not reported." : `Stale: the node reported this tree ${duration(node.report_age_ms)} ago.`),
     actors.length > 0 && h("p.soft", actors.some(each => each.restarts > 0) ? "A supervisor restarts the actors below it when they fail." : "No actor has been restarted."),
-    h("ul", actors.map(each => h(node.stale ? "li.soft" : "li", {style: `--depth: ${each.depth}`}, each.name, " ",
+    h("ul", actors.map(each => h(node.stale ? "li.soft" : "li", {style: `--depth: ${each.depth}`},
+      ROLE_COLOURS.has(each.name) ? h(`span.chip.${ROLE_COLOURS.get(each.name)}`, each.name) : each.name, " ",
       each.omitted_children > 0 && h("span.soft", `(${number(each.omitted_children)} more children are not listed) `),
       !each.running && h("span.chip.absent", "stopped"), " ", each.restarts > 0 && h("span.chip.warn", count(each.restarts, "restart")),
       each.last_failure !== "" && h("small", `last failure: ${each.last_failure}`)))));

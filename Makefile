@@ -1,11 +1,14 @@
 # make run    installs missing packages, builds the kv sample and starts three node processes on loopback
+# make demo   like make run, but puts the nodes under load, fails one, and reports what the clients have noticed
 # make test   installs missing packages, builds and runs the tests
 # make check  like make test, but runs only the quick tests
 # make help   lists all targets
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
-CLUSTER ?= demo.toml
+PATTERN ?= leader-follower
+PATTERNS = leader-follower leader-leader leaderless active-active active-passive
+CLUSTER ?= $(if $(filter leader-follower,$(PATTERN)),demo.toml,apps/demo/$(PATTERN).toml)
 PREFIX ?= /usr/local
 # With ON, `make build` and `make test` treat warnings as errors.
 WERROR ?= ON
@@ -26,10 +29,21 @@ FUZZ_SECONDS ?= 600
 SWARM_SECONDS ?= 600
 SOURCES = git ls-files '*.cpp' '*.hpp'
 
-.PHONY: help deps configured build run install package check-deploy check-upgrade $(PROGRAMS) check test soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
+# These errors come before a build of several minutes.
+ifneq ($(filter run demo,$(MAKECMDGOALS)),)
+ifneq ($(words $(PATTERN)) $(filter-out $(PATTERNS),$(PATTERN)),1 )
+$(error PATTERN must be one of: $(PATTERNS))
+endif
+ifeq ($(filter run,$(MAKECMDGOALS)) $(PATTERN),run active-passive)
+$(error active-passive needs a host for each node; use make demo PATTERN=active-passive)
+endif
+endif
+
+.PHONY: help deps configured build run demo install package check-deploy check-upgrade $(PROGRAMS) check test soak swarm docs sanitize fuzz mutants benchmarks bench format tidy clean
 
 help:
-	@echo "make run       build the kv sample and start three nodes on this machine"
+	@echo "make run       build the kv sample and start three nodes on this machine, with PATTERN=$(PATTERN)"
+	@echo "make demo      show a failover under load, with PATTERN= one of $(PATTERNS)"
 	@echo "make check     build and run the quick tests: unit tests and simulations"
 	@echo "make test      build and run the tests"
 	@echo "make soak      like make test, but with ten times the seeds in long sweeps, and with all variants of slow tests"
@@ -65,18 +79,22 @@ configured: deps
 	  grep -qs UNDERSTUDY_WERROR:BOOL=$(WERROR) $(BUILD)/CMakeCache.txt || { $(call configure,ON,$(WERROR)); }
 
 build: configured
-	@[ -e $(BUILD)/bin/lab ] || echo "building everything: about 15 minutes on two cores the first time"
+	@[ -e $(BUILD)/bin/lab ] || echo "building everything: 15 to 30 minutes on two cores the first time"
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # Builds one program and its libraries. Does not require the test dependencies.
 $(PROGRAMS):
 	@cmake/install-packages.sh $(RUN_PACKAGES)
 	@[ -e $(BUILD)/build.ninja ] || { $(call configure,OFF,OFF); }
-	@[ -e $(BUILD)/bin/$@ ] || echo "building $@: about 6 minutes on two cores if it is the first program"
+	@[ -e $(BUILD)/bin/$@ ] || echo "building $@: 5 to 11 minutes on two cores if it is the first program"
 	@cmake --build $(BUILD) -j $(JOBS) --target $@
 
 run: kv
 	@exec $(BUILD)/bin/kv cluster --config $(CLUSTER)
+
+demo: kv
+	@cmake/install-packages.sh python3 $(if $(filter active-passive,$(PATTERN)),iproute2)
+	@exec apps/demo/demo.py --kv $(BUILD)/bin/kv $(PATTERN)
 
 install: lab
 	@cmake --build $(BUILD) -j $(JOBS) --target package_libraries

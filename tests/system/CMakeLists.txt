@@ -65,6 +65,8 @@ foreach(folder IN LISTS app_folders)
   endif()
 endforeach()
 understudy_test_run(program_restarts LABEL cluster COST 25 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs/restarts_test.py ${bundled_programs})
+understudy_test_run(demos LABEL cluster COST 20 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs/demo_test.py $<TARGET_FILE:kv> OnLoopback)
+understudy_test_run(demo_in_namespaces LABEL net COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/programs/demo_test.py $<TARGET_FILE:kv> InNamespaces)
 understudy_test_run(repair_commands LABEL cluster COST 45
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/commands_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>)
 understudy_test_run(repair_damage LABEL cluster COST 20
@@ -80,7 +82,7 @@ understudy_test_run(repair_resources LABEL net COST 55
 understudy_test_run(repair_causes LABEL net COST 20
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/repair/causes_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>
                     ENVIRONMENT UNDERSTUDY_FAILING_FILES_LIBRARY=$<TARGET_FILE:failing_files>)
-set_tests_properties(repair_causes repair_resources PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(demo_in_namespaces repair_causes repair_resources PROPERTIES SKIP_RETURN_CODE 77)
 
 foreach(folder dashboard determinism docs formats metrics package soak)
   add_subdirectory(${folder})

@@ -29,14 +29,16 @@ std::string secret_of(const std::string& user) {
 }
 
 /// A node that has never stored a view knows only the versions that it has run itself, and needs
-/// the override for a rollback (docs/operate/upgrades.md).
-void accept_rollbacks_of_empty_nodes(deployment& cluster) {
+/// the override for a rollback (docs/operate/upgrades.md). So does a cluster that the second
+/// version has created, which `may_lack_first_version` says.
+void accept_rollbacks_to_unknown_version(deployment& cluster, bool may_lack_first_version) {
   constexpr std::string_view option = "--accept-schema-change ";
   for (auto& [name, host] : cluster.machines) {
     auto& node = cluster.world().node(name);
     const auto at = node.exit_message().find(option);
     if (at != std::string::npos &&
-        !load_view(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk()))))
+        (may_lack_first_version ||
+         !load_view(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk())))))
       host.accepted_schema_change = node.exit_message().substr(at + option.size());
   }
 }
@@ -443,6 +445,7 @@ void cluster_operator::upgrade() {
       !cluster_.machines.at(any_member()).file.shared.contains("service.counter");
   for (const auto& name : cluster_.members()) {
     set_version(cluster_.machines.at(name).file, is_second);
+    has_upgraded_before_init_ |= cluster_.view()->is_provisional;
     cluster_.note(fmt::format("operator: {} gets version {}", name, is_second ? 2 : 1));
     restart(name);
     await_readiness(name);
@@ -570,7 +573,7 @@ void cluster_operator::follow_advice() {
 std::string cluster_operator::finish() {
   (void)create_cluster();
   remove_misconfigured_nodes();
-  accept_rollbacks_of_empty_nodes(cluster_);
+  accept_rollbacks_to_unknown_version(cluster_, has_upgraded_before_init_);
   const bool is_second =
       cluster_.machines.at(cluster_.members().front()).file.shared.contains("service.counter");
   for (auto& [name, host] : cluster_.machines) {

@@ -91,6 +91,7 @@ class cluster_operator {
   std::map<std::string, bool> users_;
   std::optional<stored_backup> backup_;
   const client_record* record_ = nullptr;  ///< Set if backups freeze.
+  bool has_upgraded_before_init_ = false;
   bool has_frozen_ = false;
 };
 

@@ -240,6 +240,7 @@ void exchange_driver::advance(time_point now, bool has_input_ended) {
 }
 
 void exchange_driver::cut_short(http_response rejection) {
+  abandon();
   std::unique_lock lock{exchange_->mutex};
   if (exchange_->state == phase::waiting && !exchange_->response)
     exchange_->response = std::move(rejection);

@@ -69,6 +69,7 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   client_socket(socket_events& events, tls_connection& client, duration progress,
                 std::function<void()> on_turn)
       : input(std::move(client.plaintext)),
+        has_input_ended(client.channel && client.channel->state() == tls_state::closed),
         socket_(std::move(client.socket)),
         tls_(std::move(client.channel)),
         observer_(events.io.unixEventPort, socket_.get(), observer::OBSERVE_READ_WRITE),
@@ -135,7 +136,7 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   std::string input;  ///< The owner removes what it has used. Reading pauses while much is left.
   /// The end of the socket counts even without TLS's close_notify, because HTTP detects a truncated
   /// request by its length.
-  bool has_input_ended = false;
+  bool has_input_ended;
 
  private:
   using observer = kj::UnixEventPort::FdObserver;
@@ -438,7 +439,8 @@ class http_connection final : private exchange_transport {
   // -- Sending the response
 
   void respond() {
-    if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended);
+    const bool has_next_request = !is_last_ && !socket_.input.empty();
+    if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended && !has_next_request);
     deadline_ = driver_ ? driver_->due_at() : time_point::max();
     if ((driver_ && !driver_->has_ended()) || socket_.unsent_bytes() > 0) return;
     driver_.reset();

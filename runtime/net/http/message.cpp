@@ -35,6 +35,33 @@ bool is_plain_path(std::string_view target) {
          target.find("//") == target.npos;
 }
 
+const char* reason_phrase(int status) {
+  constexpr std::array<std::pair<int, const char*>, 21> reasons{
+      {{200, "OK"},
+       {202, "Accepted"},
+       {400, "Bad Request"},
+       {401, "Unauthorized"},
+       {403, "Forbidden"},
+       {404, "Not Found"},
+       {405, "Method Not Allowed"},
+       {408, "Request Timeout"},
+       {409, "Conflict"},
+       {410, "Gone"},
+       {412, "Precondition Failed"},
+       {413, "Content Too Large"},
+       {415, "Unsupported Media Type"},
+       {421, "Misdirected Request"},
+       {422, "Unprocessable Content"},
+       {431, "Request Header Fields Too Large"},
+       {500, "Internal Server Error"},
+       {501, "Not Implemented"},
+       {503, "Service Unavailable"},
+       {504, "Gateway Timeout"},
+       {505, "HTTP Version Not Supported"}}};
+  const auto at = std::ranges::find(reasons, status, &std::pair<int, const char*>::first);
+  return at == reasons.end() ? "" : at->second;
+}
+
 }  // namespace
 
 bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
@@ -67,13 +94,6 @@ http_response http_status(int status, const char* word, const std::string& warni
           })};
 }
 
-http_response stale_stream_response(const std::string& reason) {
-  return {200,
-          "retry: 1000\n\nevent: stale\ndata: " + reason + "\n\n",
-          "text/event-stream",
-          {{"Cache-Control", "no-store"}}};
-}
-
 bool is_open_to_all(const http_request& request) {
   return request.method == "GET" && (request.path == "/healthz" || request.path == "/readyz" ||
                                      request.path == "/api/v1/node-keys");
@@ -93,33 +113,6 @@ bool accepts_event_stream(const http_request& request) {
 
 http_headers login_challenge() {
   return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
-}
-
-const char* reason_phrase(int status) {
-  constexpr std::array<std::pair<int, const char*>, 21> reasons{
-      {{200, "OK"},
-       {202, "Accepted"},
-       {400, "Bad Request"},
-       {401, "Unauthorized"},
-       {403, "Forbidden"},
-       {404, "Not Found"},
-       {405, "Method Not Allowed"},
-       {408, "Request Timeout"},
-       {409, "Conflict"},
-       {410, "Gone"},
-       {412, "Precondition Failed"},
-       {413, "Content Too Large"},
-       {415, "Unsupported Media Type"},
-       {421, "Misdirected Request"},
-       {422, "Unprocessable Content"},
-       {431, "Request Header Fields Too Large"},
-       {500, "Internal Server Error"},
-       {501, "Not Implemented"},
-       {503, "Service Unavailable"},
-       {504, "Gateway Timeout"},
-       {505, "HTTP Version Not Supported"}}};
-  const auto at = std::ranges::find(reasons, status, &std::pair<int, const char*>::first);
-  return at == reasons.end() ? "" : at->second;
 }
 
 std::string encode_target(const http_request& request) {

@@ -54,9 +54,6 @@ http_response http_failure(int status, const char* outcome, const std::string& r
                            std::string_view text, const std::string& code = {});
 /// Returns a response with the body {"status":"WORD"}, and with `warning` unless that is empty.
 http_response http_status(int status, const char* word, const std::string& warning = {});
-/// Returns a complete stream that makes a browser reconnect after a second. `reason` is one line of
-/// JSON.
-http_response stale_stream_response(const std::string& reason);
 
 /// Returns true for the health probes and the list of node keys, which never need a login.
 bool is_open_to_all(const http_request& request);
@@ -68,8 +65,6 @@ bool accepts_event_stream(const http_request& request);
 /// Returns the headers of a response with status 401, which make a browser ask for a login.
 http_headers login_challenge();
 
-/// Returns the standard text for `status`, such as "Not Found", or an empty string.
-const char* reason_phrase(int status);
 /// Returns the percent-encoded path and query of `request`.
 std::string encode_target(const http_request& request);
 /// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces

@@ -105,7 +105,9 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
       return reject(400, "a header is malformed");
     if (line.empty() && target_.empty()) return lines_.clear();
     const bool is_empty = line.empty();
-    lines_.append(has_cr ? "\n" : "\r\n");
+    // Also drops blanks, with which some clients pad the size of a chunk.
+    const auto kept = has_head ? line.find_last_not_of(" \t") + 1 : line.size();
+    lines_.replace(line_start_ + kept, lines_.npos, "\r\n");
     end_line(is_empty);
     line_start_ = lines_.size();
   }

@@ -1,5 +1,6 @@
 // Tests the admin HTTP server over real sockets, with fast, slow and hostile clients.
 #include "runtime/net/http/http_client.hpp"
+#include "runtime/net/http/http_exchange.hpp"
 #include "runtime/net/http/http_server.hpp"
 #include "tests/runtime/net/raw_http.hpp"
 
@@ -223,6 +224,45 @@ TEST_F(HttpServer, KeepsTheConnectionAfterWatchingForADisconnect) {
   EXPECT_TRUE(client.read_until("late").ends_with("late"));
   client.send("GET /next HTTP/1.1\r\n\r\n");
   EXPECT_TRUE(client.read_until("next").ends_with("next"));
+}
+
+TEST_F(HttpServer, AbandonsNoRequestOfAClientThatHasSentAnother) {
+  server->serve([this](const http_request& request, const http_reply& reply) {
+    if (request.path == "/next") return reply.send({200, "next"});
+    pending_replies.push_back(reply);
+    reply.set_fallback(milliseconds{300}, {504, "late"});
+    reply.on_disconnect([] { ADD_FAILURE(); });
+  });
+  const raw_http client{where.port};
+  client.send("GET / HTTP/1.1\r\n\r\nGET /next HTTP/1.1\r\n\r\n");
+  EXPECT_TRUE(client.read_last_responses().ends_with("next"));
+}
+
+// A program's cancel() ends an exchange of serve() in this way. The node must then drop the
+// request.
+TEST(ExchangeDriver, TellsTheHandlerThatItWasCutShort) {
+  struct : exchange_transport {
+    void wake() override {}
+    std::size_t unsent_bytes() const override { return 0; }
+    std::optional<http_response> admit_long_lived(bool) override { return std::nullopt; }
+    void send_response(http_response response) override { status = response.status; }
+    bool start_stream(http_response) override { return false; }
+    void send_chunks(std::string, http_exchange::phase) override {}
+    int status = 0;
+  } transport;
+  unsent_output_account outputs{nullptr, memory_use::http_responses, &memory_claim::limit, ""};
+  unsent_output_account::holder client{[] {}};
+  exchange_driver driver{transport, outputs, client};
+  std::optional<http_reply> pending;
+  int disconnects = 0;
+  driver.start(
+      [&](const http_request&, const http_reply& reply) {
+        pending.emplace(reply).on_disconnect([&] { ++disconnects; });
+      },
+      {}, std::make_shared<http_mailbox>());
+  driver.cut_short({503, ""});
+  EXPECT_EQ(disconnects, 1);
+  EXPECT_EQ(transport.status, 503);
 }
 
 // The client is still sending when the server rejects the request. The client must receive the

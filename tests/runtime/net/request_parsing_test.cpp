@@ -151,6 +151,15 @@ TEST_F(RequestParsing, RejectsWhatBeastAndAProxyCouldFrameDifferently) {
   EXPECT_EQ(rejection_status(post + "Understudy-Groups: a\r\nunderstudy-groups: b\r\n\r\n"), 400);
 }
 
+// Some clients pad the size to a fixed width.
+TEST_F(RequestParsing, AcceptsBlanksAfterTheSizeOfAChunk) {
+  for (const std::size_t piece_size : {1u, 1000u})
+    EXPECT_TRUE(
+        parsed("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2 \t\r\nx \r\n0  \r\n\r\n",
+               piece_size)
+            .ends_with("\r\n\r\nx "));
+}
+
 TEST_F(RequestParsing, RejectsMalformedExtensionsAndTrailers) {
   for (const std::string body :
        {"0x1\r\nx\r\n0\r\n\r\n", "1 x\r\nx\r\n0\r\n\r\n", "1;a\rb\r\nx\r\n0\r\n\r\n",

@@ -260,7 +260,8 @@ class startup_recovery {
       // A copy of a new directory says no more than an empty directory. If the replica recovered,
       // its peers would conclude that the group exists, and no replica would ever create it.
       const bool is_new =
-          recovery.kind == recovery_kind::fresh && store->log->last_index().is_none();
+          store->log->last_index().is_none() &&
+          (recovery.kind == recovery_kind::fresh || is_copy_of_newcomer(*store, recovery));
       mark_rolled_back(recovery);
       if (is_new) recovery.kind = recovery_kind::fresh;
       if (lost_end_ && !is_new && is_only_voter(*store, recovery)) refuse_to_vote(recovery);
@@ -277,6 +278,16 @@ class startup_recovery {
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(recovery));
+  }
+
+  /// Returns true if the files are a copy of a replica that has never received anything, such as
+  /// one that a move has added before the group was created.
+  bool is_copy_of_newcomer(const replica_store& store, const raft::recovery_state& recovery) const {
+    if (!recovery.is_copy || recovery.can_vote() || lost_end_ || peers_ == peer_replicas::none ||
+        !store.applied.is_none() || !store.epoch().is_none())
+      return false;
+    const auto set_aside = list_quarantines(*ports_.disk, parent_of(directory_));
+    return set_aside && (*set_aside).empty();
   }
 
   /// Marks the replica as rolled back because the files are a restored backup or a copy from

@@ -259,7 +259,7 @@ class founder final : public node_actor {
             compare_settings(request.getSettings(), node().view()->settings.text);
         !differences.empty() && !mutant(bug::init_ignores_settings))
       return "the files of " + coordinator + " and " + node().name + " differ in " +
-             differences.front().key;
+             differences.front().key + "; correct the wrong file, and restart its node";
     if (const auto& bound = origin.proposed_nodes; !bound.empty() && bound.front() != coordinator &&
                                                    bound.front() != node().name &&
                                                    !mutant(bug::init_proposal_not_binding))

@@ -2,17 +2,41 @@
 #include "actors/node/program.hpp"
 #include "actors/replica/partition_files.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/storage/manifest.hpp"
 
 namespace understudy {
+
+namespace {
+
+/// Deletes the recorded partition count in `directory` if no partition has followed it. A node that
+/// has only waited for its cluster can thus start with a corrected file.
+status forget_unused_partition_count(disk& data, const std::string& directory) {
+  const auto partitions = parent_of(parent_of(log_directory_of(directory, {0, 2})));
+  auto names = data.list(partitions);
+  if (!names) return names.error();
+  if (names->size() != 1 || partitions + "/" + names->front() != manifest_path(partitions))
+    return done{};
+  if (auto removed = data.remove(manifest_path(partitions)); !removed) return removed;
+  return data.sync_directory(partitions);
+}
+
+}  // namespace
 
 /// Patterns cannot read each other's files, so the service would appear empty, also with
 /// replication "none".
 status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
-    if (!other.directory_suffix || other.pattern == service.replication) continue;
-    const auto partitions = stored_partition_count(data, other.directory(service.name));
+    if (!other.directory_suffix) continue;
+    const auto directory = other.directory(service.name);
+    auto partitions = stored_partition_count(data, directory);
+    if (partitions && *partitions > 1 &&
+        (other.pattern != service.replication || *partitions != service.partitions)) {
+      if (auto forgotten = forget_unused_partition_count(data, directory); !forgotten)
+        return forgotten;
+      partitions = stored_partition_count(data, directory);
+    }
     if (!partitions) return partitions.error();
-    if (*partitions == 0) continue;
+    if (*partitions == 0 || other.pattern == service.replication) continue;
     return failure{errc::invalid_config,
                    "the data directory holds " + service.name + " of replication = \"" +
                        std::string{other.name} +

@@ -55,15 +55,16 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
                        const std::string& further_settings = {}) {
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
+  config.shared_settings += further_settings;
   const auto program = make_program({.name = "counter", .services = {counter_service()}}, config);
-  cluster.node(node).set_next_program([=](caf::actor_system& system, const node_ptr& context) {
-    cluster_view listed;
-    listed.settings.text = further_settings;
-    for (const auto& each : names) listed.nodes.push_back({node_id_of(each), each});
-    std::const_pointer_cast<node_context>(context)->views = std::make_shared<view_cell>();
-    context->views->publish(listed);
-    return program(system, context);
-  });
+  cluster.node(node).set_next_program(
+      [names, program](caf::actor_system& system, const node_ptr& context) {
+        cluster_view listed;
+        for (const auto& each : names) listed.nodes.push_back({node_id_of(each), each});
+        std::const_pointer_cast<node_context>(context)->views = std::make_shared<view_cell>();
+        context->views->publish(listed);
+        return program(system, context);
+      });
   cluster.node(node).upgrade();
   cluster.node(node).restart();
 }

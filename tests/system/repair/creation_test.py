@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import os
+import re
 import shutil
 import sys
 import unittest
@@ -86,6 +87,15 @@ class Creation(unittest.TestCase):
             self.assertIn("differ in cluster.anonymous", cluster.command("init", code=1))
             cluster.config.write_text(cluster.config.read_text().rpartition("[[node]]")[0])
             self.assertIn("list different nodes", cluster.command("init", code=1))
+
+    def test_a_waiting_node_starts_with_another_layout(self):
+        with ManualCluster(nodes="a") as cluster:
+            text = cluster.config.read_text()
+            for layout in 'partitions = 3\nreplication = "leaderless"', "partitions = 4", "partitions = 2":
+                cluster.config.write_text(re.sub(r"(?s)\[service.kv\].*?(?=\[\[node)", f"[service.kv]\n{layout}\n", text))
+                cluster.start("a")
+                cluster.expect_waiting("a")
+                cluster.kill("a")
 
     def test_init_needs_an_operator_of_the_users_file(self):
         with ManualCluster(nodes="a", cluster_keys='auto_init = false\nusers = "users.toml"\n') as cluster:

@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
 """Shows a failover of three kv processes under a light load, and measures what the clients have noticed."""
+import signal
+
+signal.signal(signal.SIGINT, signal.SIG_DFL)  # Until run() handles Ctrl-C, there is nothing to clean up.
+
 import argparse
 import asyncio
 import collections
@@ -7,7 +11,6 @@ import contextlib
 import os
 import pathlib
 import re
-import signal
 import socket
 import subprocess
 import sys
@@ -88,7 +91,7 @@ async def leader_leader(story):
     story.say("GET colour returns {} at node a, {} at node b, and {} at node c".format(*(each or "nothing" for each in await colours())))
     story.cluster.cut_links(False)
     story.say("the links work again")
-    story.say(f"all nodes return {await wait_until('the nodes to agree', agreed_colour)}: the last write wins, and the other is lost")
+    story.say(f"all nodes return {await wait_until('the nodes to agree', agreed_colour)}: the last write wins, so the other counts as lost")
     await fail_without_election(story)
 
 

@@ -229,7 +229,7 @@ ROWS = {
     "throttle": service("apps/throttle/throttle.toml", None, lambda call: list(call("throttle/Acquire", {})), lambda n: ["waitedMs"]),
     "workers": Workers,
 }
-WITHOUT_NODES = {"cli", "lab"}
+WITHOUT_NODES = {"cli", "demo", "lab"}
 
 
 class Walk:

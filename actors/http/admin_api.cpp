@@ -59,7 +59,7 @@ result<submit_options> parse_submit_options(const http_request& request,
     if (std::from_chars(header->second.data(), end, options.retry_age_ms).ptr != end ||
         options.retry_age_ms == 0)
       return failure{errc::invalid_input,
-                     "Understudy-Retry-Age: must be a positive number of milliseconds"};
+                     "Understudy-Retry-Age: must be from 1 to 4294967295 milliseconds"};
     if (options.idempotency_key == 0)
       return failure{errc::invalid_input, "Understudy-Retry-Age: needs an Idempotency-Key"};
   }

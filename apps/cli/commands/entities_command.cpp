@@ -63,12 +63,18 @@ void print_work(const json& items, std::int64_t now_ms) {
   for (const auto& each : items) {
     std::vector<std::string> details;
     if (each.contains("name")) details.push_back("named " + field(each, "name"));
-    if (const std::int64_t due = each["due_ms"]; due != 0)
+    const std::int64_t due = each["due_ms"];
+    if (due != 0)
       details.push_back(due < now_ms ? "overdue by " + span_text(now_ms - due)
                                      : "due in " + span_text(due - now_ms));
-    if (each["attempts"] != 0) details.push_back(field(each, "attempts") + " failed attempts");
+    if (each["attempts"] != 0)
+      details.push_back(field(each, "attempts") +
+                        (each["attempts"] == 1 ? " failed attempt" : " failed attempts"));
     if (each.contains("failure")) details.push_back("last error: " + field(each, "failure"));
-    if (const std::int64_t next = each["next_attempt_ms"]; next != 0)
+    if (const std::int64_t next = each["next_attempt_ms"]; due != 0 && next >= due)
+      details.push_back(
+          "ends when it is due, unless `pending retry` brings the next attempt forward");
+    else if (next != 0)
       details.push_back(next > now_ms ? "next attempt in " + span_text(next - now_ms) + ", at " +
                                             time_text(next)
                                       : "next attempt due since " + time_text(next));

@@ -65,7 +65,7 @@ def test_listing_and_broadcast(cluster):
 def test_failing_effect(cluster):
     call(cluster, "flows/starter/stuck/Start", {"name": "first"})
     shows(cluster, "entities list starter --stuck 1s", "stuck")
-    shows(cluster, "entities inspect starter stuck", "outside", "named first", "failed attempts; last error: attempt ")
+    shows(cluster, "entities inspect starter stuck", "outside", "named first", "failed attempt", "; last error: attempt ")
     shows(cluster, "status", "starter[stuck]")
     shows(cluster, "pending park outside Work --key stuck", "parked until")
     shows(cluster, "entities inspect starter stuck", "first abandoned: an operator has parked this work", "pending work: 0")

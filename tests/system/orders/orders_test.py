@@ -118,7 +118,7 @@ def test_pending_retry(program):
         def do_POST(self):
             self.rfile.read(int(self.headers["Content-Length"]))
             calls[self.path] += 1
-            self.send_response(503 if self.path.startswith("/ship") and calls[self.path] == 1 else 200)
+            self.send_response(503 if self.path.startswith(("/ship", "/charge?order=late")) and calls[self.path] == 1 else 200)
             self.send_header("Retry-After", "9999999999")
             self.end_headers()
 
@@ -145,6 +145,8 @@ def test_pending_retry(program):
         wait_for("the shipment", lambda: place("p")[0] == 200)
         check(command("pending retry partners"), "the next attempt of 3 effects is due now\n", "the output")
         wait_for("the other shipments", lambda: all(place(key)[1].get("outcome") == "shipped" for key in "pqrs"))
+        place("late")  # A charge has a deadline of two minutes.
+        wait_for("the warning", lambda: "ends when it is due" in command("entities inspect order late"))
     del os.environ["ORDERS_PARTNERS_URL"]
 
 

@@ -261,7 +261,7 @@ class startup_recovery {
       // its peers would conclude that the group exists, and no replica would ever create it.
       const bool is_new =
           store->log->last_index().is_none() &&
-          (recovery.kind == recovery_kind::fresh || is_copy_of_newcomer(*store, recovery));
+          (recovery.kind == recovery_kind::fresh || is_copy_without_data(*store, recovery));
       mark_rolled_back(recovery);
       if (is_new) recovery.kind = recovery_kind::fresh;
       if (lost_end_ && !is_new && is_only_voter(*store, recovery)) refuse_to_vote(recovery);
@@ -282,7 +282,8 @@ class startup_recovery {
 
   /// Returns true if the files are a copy of a replica that has never received anything, such as
   /// one that a move has added before the group was created.
-  bool is_copy_of_newcomer(const replica_store& store, const raft::recovery_state& recovery) const {
+  bool is_copy_without_data(const replica_store& store,
+                            const raft::recovery_state& recovery) const {
     if (!recovery.is_copy || recovery.can_vote() || lost_end_ || peers_ == peer_replicas::none ||
         !store.applied.is_none() || !store.epoch().is_none())
       return false;

@@ -241,10 +241,11 @@ TEST(Orders, ShipBesideShipmentsThatHang) {
   hang = 10s;
   for (const bool has_restarted : {false, true}) {
     shop.cluster->advance(14s);
-    const auto key = has_restarted ? "after" : "before";
-    shop.place(key);
-    EXPECT_TRUE(shop.cluster->advance_until(
-        [&] { return shop.calls.contains(std::string{"ship?order="} + key); }, 11s))
+    // If the two lines merely alternated, each new attempt would pass a slot to a retry that hangs.
+    const std::string key = has_restarted ? "after" : "before";
+    for (int i = 0; i < 60; ++i) shop.place(key + std::to_string(i));
+    EXPECT_TRUE(
+        shop.cluster->advance_until([&] { return shop.count("ship?order=" + key) == 60; }, 11s))
         << key << " the restart";
     for (const auto& name : shop.cluster->nodes())
       shop.cluster->node(name).crash(), shop.cluster->node(name).start();

@@ -79,7 +79,7 @@ configured: deps
 	  grep -qs UNDERSTUDY_WERROR:BOOL=$(WERROR) $(BUILD)/CMakeCache.txt || { $(call configure,ON,$(WERROR)); }
 
 build: configured
-	@[ -e $(BUILD)/bin/lab ] || echo "building everything: 15 to 30 minutes on two cores the first time"
+	@[ -e $(BUILD)/bin/lab ] || echo "building everything: 15 to 35 minutes on two cores the first time"
 	@cmake --build $(BUILD) -j $(JOBS)
 
 # Builds one program and its libraries. Does not require the test dependencies.

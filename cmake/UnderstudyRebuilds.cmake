@@ -1,7 +1,7 @@
 # understudy_fast_rebuilds(target [headers...])
 #
-# Makes the rebuild of a program after an edit about three times as fast. Most of that time goes to parsing the headers of
-# the framework, so this function precompiles `headers`, by default <understudy/app.hpp>. It also links with lld, if that
+# Makes the rebuild of a program after an edit two to three times as fast. Most of that time goes to parsing the headers
+# of the framework, so this function precompiles `headers`, by default <understudy/app.hpp>. It also links with lld, if that
 # is installed. With RelWithDebInfo, the debug information then has lines but no variables; use Debug to see those.
 
 include(CheckLinkerFlag)

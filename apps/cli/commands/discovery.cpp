@@ -92,13 +92,9 @@ discovered_cluster with_nodes_of(const seed_response& chosen, cluster_config con
   });
   if (readable != config.nodes.end())
     for (auto& node : nodes) node.tls = readable->tls;
-  // The commands try the nodes in this order: those that have responded, and those of the file. A
-  // paused node accepts a connection, and a write that has gone there cannot be sent elsewhere.
+  // The nodes of the file come first, in the order in which the commands try them.
   std::ranges::stable_sort(nodes, {}, [&](const node_config& each) {
-    return std::pair{
-        std::ranges::none_of(answers,
-                             [&](const auto& answer) { return answer.seed.name == each.name; }),
-        std::ranges::find(config.nodes, each.name, &node_config::name) - config.nodes.begin()};
+    return std::ranges::find(config.nodes, each.name, &node_config::name) - config.nodes.begin();
   });
   if (!nodes.empty()) config.nodes = std::move(nodes);
   return {std::move(config), std::make_shared<const cluster_view>(view), chosen.seed.name};

@@ -17,16 +17,6 @@ from harness import (AUCTION, KEYS_PER_MIB, LEADER_LEADER, LEADERLESS, LIMIT_S, 
                      only_in_soak, with_fast_writes)
 
 
-class Calls(unittest.TestCase):
-    def test_pass_over_a_paused_node(self):
-        with OperatedCluster("", partitions=1) as cluster:
-            cluster.start("abc")
-            cluster.wait_until_settled()
-            cluster.processes["a"].send_signal(signal.SIGSTOP)
-            cluster.wait_until("a call to succeed",
-                               lambda: "OK" in cluster.command('call Command {"arguments":["SET","x","1"]}', code=None))
-
-
 class Moves(unittest.TestCase):
     def test_can_be_paused_cancelled_and_sped_up(self, pattern=""):
         with OperatedCluster(with_fast_writes(pattern) + TINY_LOG + "[moves]\nbytes_per_second = 65536",

@@ -8,12 +8,14 @@
 namespace understudy::swarm {
 namespace {
 
+constexpr unsigned senders_max = 5;
+
 class turn_drill {
  public:
   turn_drill(deployment& cluster, sim::random_stream& random)
       : cluster_(cluster),
         node_(one_of(random, cluster.reachable())),
-        senders_(one_of<unsigned>(random, {1, 2, 5})),
+        senders_(one_of<unsigned>(random, {1, 2, senders_max})),
         failure_period_(one_of<unsigned>(random, {1, 2, 7})),
         do_retries_fail_(random.bernoulli(0.5)) {
     cluster.outside.on_trip = [this](Trip::Reader trip, unsigned number) { run(trip, number); };
@@ -150,6 +152,17 @@ std::string find_starved_effect(deployment& cluster, sim::random_stream random) 
   drill.overload();
   const auto problem = drill.drain();
   return problem.empty() ? drill.find_missed_turn() : problem;
+}
+
+void repeat_pending_retry(deployment& cluster) {
+  cluster.await(
+      [&] {
+        const auto nodes = cluster.reachable();
+        for (unsigned sender = 0; sender < senders_max && !nodes.empty(); ++sender)
+          retry_effects(cluster, nodes.front(), std::to_string(sender), "carrier").wait();
+        return find_background_work(cluster);
+      },
+      cluster.config().timing.request_timeout);
 }
 
 }  // namespace understudy::swarm

@@ -14,4 +14,8 @@ namespace understudy::swarm {
 /// - Once the backlog is gone, no call is refused because of it.
 std::string find_starved_effect(deployment& cluster, sim::random_stream random);
 
+/// Repeats the `pending retry` of find_starved_effect(). If the cluster has lost that commit, the
+/// effects wait for a day again.
+void repeat_pending_retry(deployment& cluster);
+
 }  // namespace understudy::swarm

@@ -103,6 +103,9 @@ class trial {
     if (plan_.heals_majority_first && !plan_.faults.empty()) run_majority();
     for (const auto& name : world().nodes()) cluster_.addresses.set_link_up(name, true);
     heal();
+    if (plan_.overloads_effect && (cluster_.damage.has_lost_commits ||
+                                   plan_.file.shared.at("service.shop").contains("durability")))
+      repeat_pending_retry(cluster_);
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     if (actors_.finish(timeout_of(cluster_))) require_progress(cluster_, admin_, "progress");
     check_truth();

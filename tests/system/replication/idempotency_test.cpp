@@ -58,7 +58,7 @@ TEST(RepeatedHttpRequest, StatesAPositiveAgeBesideItsKey) {
   };
   const std::string key = "Idempotency-Key: k\r\n";
   for (const auto* age : {"0", "-1", "1.5", "5s", "4294967296"})
-    EXPECT_TRUE(gets("must be a positive number", age, key)) << age;
+    EXPECT_TRUE(gets("must be from 1 to 4294967295", age, key)) << age;
   EXPECT_TRUE(gets("needs an Idempotency-Key", "1", ""));
   for (const auto* age : {"1", "4294967295"})
     EXPECT_TRUE(eventually([&] { return gets("{\"integer\":1}", age, key); })) << age;

@@ -184,12 +184,14 @@ std::optional<effect_runner::effect_id> effect_runner::claim_slot(
     const std::string& destination, const std::vector<std::uint32_t>& partitions) {
   auto& used = slots_.at(destination);
   for (const auto line : used.turns())
-    while (auto id = find_head(destination, line, partitions)) {
-      hold(*id, effect_lease);
-      if (active_.contains(*id)) continue;  // The attempt has outlasted its lease.
+    while (const auto head = find_head(destination, line, partitions)) {
+      const auto& [id, rank] = *head;
+      hold(id, effect_lease);
+      if (active_.contains(id)) continue;  // The attempt has outlasted its lease.
       const auto generation =
-          owner_.index.with(id->first, [](const partition_work& work) { return work.generation; });
-      active_.emplace(*id, active_effect{relay_.now(), generation, line});
+          owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
+      active_.emplace(
+          id, active_effect{relay_.now(), generation, line, rank != effect_queue::unranked});
       ++used.of(line);
       used.last = line;
       return id;
@@ -197,17 +199,14 @@ std::optional<effect_runner::effect_id> effect_runner::claim_slot(
   return std::nullopt;
 }
 
-std::optional<effect_runner::effect_id> effect_runner::find_head(
+std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::find_head(
     const std::string& destination, effect_line line,
     const std::vector<std::uint32_t>& partitions) const {
-  std::optional<effect_id> found;
-  std::int64_t rank = 0;
+  std::optional<std::pair<effect_id, std::int64_t>> found;
   for (const auto partition : partitions)
     with_queue(partition, destination, [&](const effect_queue& queue) {
-      auto head = queue.front(line);
-      if (!head || (found && head->rank >= rank)) return;
-      rank = head->rank;
-      found.emplace(partition, std::move(head->name));
+      if (auto head = queue.front(line); head && (!found || head->rank < found->second))
+        found.emplace(effect_id{partition, std::move(head->name)}, head->rank);
     });
   return found;
 }
@@ -278,15 +277,17 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   // The job that abandons the effect is due, but may be late.
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
     return defer(id, now_ms, 1s);
-  // A new leader waits for the rest of the delay, but only once, since a clock may have gone back.
-  if (const auto rest_ms =
-          pending->getRetryAtMillis() - std::max(now_ms, pending->getFailedMillis());
+  // A clock may have gone back since the failure.
+  const auto retry_clock_ms = std::max(now_ms, pending->getFailedMillis());
+  auto& active = active_.at(id);
+  if (!active.is_ranked) return rank_retries(id, retry_clock_ms);
+  // A new leader waits for the rest of the delay, but only once, since it cannot trust that clock.
+  if (const auto rest_ms = pending->getRetryAtMillis() - retry_clock_ms;
       rest_ms > 0 && !pending->getIsBroughtForward() && failures_[id] < pending->getAttempts()) {
     failures_[id] = pending->getAttempts();
     return back_off(id, pending->getAttempts(), now_ms, rest_ms * 1ms);
   }
   started->now_ms = now_ms;
-  auto& active = active_.at(id);
   active.sender = describe(pending->getSender());
   started->stop = active.stop.get_token();
   const auto uncommitted = failures_.find(id);
@@ -432,6 +433,14 @@ void effect_runner::release(const effect_id& id, duration delay) {
   active_.erase(id);
   hold(id, delay);
   wake_();
+}
+
+void effect_runner::rank_retries(const effect_id& id, std::int64_t now_ms) {
+  const auto destination = effect_destination(id.second);
+  with_queue(id.first, destination,
+             [&](effect_queue& queue) { queue.rank_retries(now_ms, relay_.now()); });
+  slots_.find(destination)->second.last = effect_line::first_attempts;
+  release(id, {});
 }
 
 void effect_runner::defer(const effect_id& id, std::int64_t now_ms, duration delay) {

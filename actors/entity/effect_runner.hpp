@@ -64,6 +64,7 @@ class effect_runner {
     time_point fetched_at;
     std::uint64_t generation = 0;  ///< See partition_work::generation.
     effect_line line = effect_line::first_attempts;
+    bool is_ranked = true;  ///< See effect_queue::unranked.
     std::stop_source stop = {};
     std::string sender = {};  ///< For example `order[o-13]`. Empty until the record is fetched.
   };
@@ -86,9 +87,10 @@ class effect_runner {
   /// @returns nullopt if no effect is due.
   std::optional<effect_id> claim_slot(const std::string& destination,
                                       const std::vector<std::uint32_t>& partitions);
-  /// Returns the effect that has waited longest in `line`, or nullopt.
-  std::optional<effect_id> find_head(const std::string& destination, effect_line line,
-                                     const std::vector<std::uint32_t>& partitions) const;
+  /// Returns the effect that has waited longest in `line`, and its rank, or nullopt.
+  std::optional<std::pair<effect_id, std::int64_t>> find_head(
+      const std::string& destination, effect_line line,
+      const std::vector<std::uint32_t>& partitions) const;
   /// Calls `f(effect_queue&)` if `partition` has pending effects for `destination`.
   template <class F>
   void with_queue(std::uint32_t partition, std::string_view destination, F f) const;
@@ -112,6 +114,8 @@ class effect_runner {
   void measure_backlog(const effect_id& id, message::StoredMessage::Reader effect);
   /// Frees the effect's slot. The effect returns to its place in its line after `delay`.
   void release(const effect_id& id, duration delay);
+  /// Ranks the retries in the queue of `id`, and frees its slot. The retries keep their turn.
+  void rank_retries(const effect_id& id, std::int64_t now_ms);
   /// Frees the slot of an effect that cannot run yet, and lets the effects behind it pass. `now_ms`
   /// is the time of the partition.
   void defer(const effect_id& id, std::int64_t now_ms, duration delay);

@@ -2,6 +2,8 @@
 
 #include "runtime/mutants.hpp"
 
+#include <algorithm>
+
 namespace understudy::entities {
 
 void effect_queue::link(std::string_view name, const item& effect) {
@@ -40,7 +42,7 @@ void effect_queue::change(std::string_view name, Edit edit) {
   if (effect.backoff_number != 0 && is_backoff_over && !mutant(bug::backoff_outlasts_retry)) {
     effect.backoff_number = 0;
     effect.returns_at.reset();
-    effect.rank = INT64_MIN;
+    effect.rank = unranked;
   }
   link(found->first, effect);
 }
@@ -56,7 +58,8 @@ void effect_queue::put(std::string_view name, message::StoredMessage::Reader eff
   }
   if (effect.getAttempts() == 0) return;
   change(name, [&](item& failed) {
-    if (failed.line == effect_line::first_attempts) failed.rank = INT64_MIN;
+    if (effect.getAttempts() > std::max(failed.failed_attempts, failed.backoff_number))
+      failed.rank = unranked;
     failed.line = effect_line::retries;
     failed.due_ms = effect.getRetryAtMillis();
     failed.failed_attempts = effect.getAttempts();
@@ -92,6 +95,13 @@ void effect_queue::back_off(std::string_view name, std::uint32_t number, std::in
     effect.returns_at = until;
     effect.backoff_number = number;
   });
+}
+
+void effect_queue::rank_retries(std::int64_t now_ms, time_point now) {
+  for (auto& [name, effect] : items_)
+    if (effect.rank == unranked)
+      effect.rank =
+          (now + std::chrono::milliseconds{effect.due_ms - now_ms}).time_since_epoch().count();
 }
 
 void effect_queue::wake(time_point now) {

@@ -26,6 +26,10 @@ enum class effect_line : unsigned char { first_attempts, retries };
 
 class effect_queue {
  public:
+  /// The rank of a retry whose delay this node has not timed, as after a failover. Such a retry is
+  /// fetched first, because only a fetch tells the time of its partition, for rank_retries().
+  static constexpr std::int64_t unranked = INT64_MIN;
+
   /// The effect at the front of a line.
   struct head {
     /// Orders the heads of the same line in different partitions, whose clocks may disagree. The
@@ -50,6 +54,8 @@ class effect_queue {
   /// record shows a later attempt or an operator's `pending retry`.
   void back_off(std::string_view name, std::uint32_t number, std::int64_t due_ms, time_point until);
 
+  /// Ranks all `unranked` retries, given that the partition's clock reads `now_ms` at `now`.
+  void rank_retries(std::int64_t now_ms, time_point now);
   /// Returns the effects whose time has come to their lines.
   void wake(time_point now);
   /// Returns the time at which the next effect returns, or time_point::max().

@@ -79,6 +79,18 @@ TEST(Findings, AnEffectIsRetriedAlthoughTheClockHasGoneBack) {
   expect_no_finding(plan);
 }
 
+// The weight of b makes it take over a partition during the overload. The retries that it had
+// inherited then overtook older ones of its other partition.
+TEST(Findings, AnInheritedRetryWaitsForItsTurn) {
+  auto plan = plan_for("abc", {{"service.shop", {{"partitions", "2"}}}});
+  plan.file.shared["cluster"]["profile"] = "'wan'";
+  plan.file.nodes["b"]["weight"] = "1000";
+  plan.work = {"effects"};
+  plan.requests = 0;
+  plan.overloads_effect = true;
+  expect_no_finding(plan, 6);
+}
+
 TEST(Findings, AHandlerThatOutlastsTheLeaseOfItsSingletonHasAnOutcome) {
   auto plan = plan_for(
       "abc",

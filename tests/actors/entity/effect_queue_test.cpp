@@ -56,6 +56,18 @@ TEST_F(EffectQueue, EndsABackoffForAnOperatorInEitherOrder) {
   EXPECT_EQ(front(effect_line::retries), "a");
 }
 
+TEST_F(EffectQueue, RanksAllInheritedRetriesAtOnce) {
+  put("a", 1, 4000);
+  put("b", 1, 7000);
+  EXPECT_EQ(queue.front(effect_line::retries)->rank, effect_queue::unranked);
+  queue.rank_retries(5000, now);
+  EXPECT_EQ(queue.front(effect_line::retries)->rank, (now - 1s).time_since_epoch().count());
+  queue.erase("a");
+  EXPECT_EQ(queue.front(effect_line::retries)->rank, (now + 2s).time_since_epoch().count());
+  put("b", 2, 9000);  // Another node has made an attempt.
+  EXPECT_EQ(queue.front(effect_line::retries)->rank, effect_queue::unranked);
+}
+
 TEST_F(EffectQueue, HoldsAnEffectThatRunsElsewhereDespiteAnOperator) {
   put("a", 1, 10);
   queue.hold("a", now + 1s);

@@ -227,7 +227,7 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
     obstacles = fmt::format(
         fmt::runtime(missing.size() == 1 ? "node {} is unreachable" : "nodes {} are unreachable"),
         join_names(missing));
-    advice = "start " + some_of(missing, 1) + ", or repair the network";
+    advice = "start or restart " + some_of(missing, 1) + ", or repair the network";
   }
   if (!obstacles.empty())
     found.push_back({finding_code::no_takeover,

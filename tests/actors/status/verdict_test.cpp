@@ -201,7 +201,8 @@ TEST_F(Verdict, WarnsThatRaftToleratesNoFurtherFailure) {
   report("b", "bc", raft("leader", "b", 2));
   report("c", "bc", raft("follower", "b", 2));
   EXPECT_EQ(verdict(),
-            "degraded: node a is unreachable; one more failure can stop kv | start a, or repair "
+            "degraded: node a is unreachable; one more failure can stop kv | start or restart a, "
+            "or repair "
             "the network");
 }
 
@@ -211,18 +212,18 @@ TEST_F(Verdict, FollowsTheLevelsThatTheReplicasRunWith) {
   report("a", "a", replica("replica", "a", 1));
   EXPECT_THAT(verdict(), StartsWith("degraded: nodes b and c are unreachable; one more failure"));
   report("a", "a", replica("replica", "a", 2));
-  EXPECT_THAT(verdict(), HasSubstr("(2 of 3 are needed) | start b or c,"));
+  EXPECT_THAT(verdict(), HasSubstr("(2 of 3 are needed) | start or restart b or c,"));
   report("a", "a", replica("replica", "a", 3));
-  EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start b and c,"));
+  EXPECT_THAT(verdict(), HasSubstr("(3 of 3 are needed) | start or restart b and c,"));
 }
 
 TEST_F(Verdict, StatesAnOutageTogetherWithTheCauseThatRanksBeforeIt) {
   report("b", "bc", raft("follower", "a"));
   report("c", "bc", raft("follower", "a"));
   EXPECT_EQ(codes(), "node_unreachable no_leader");
-  EXPECT_EQ(
-      verdict(),
-      "unavailable: kv has no leader; node a is unreachable | start a, or repair the network");
+  EXPECT_EQ(verdict(),
+            "unavailable: kv has no leader; node a is unreachable | start or restart a, or repair "
+            "the network");
 }
 
 // Each of the two faults alone leaves a quorum.
@@ -337,7 +338,7 @@ TEST_F(Verdict, CountsNoLinkToAReplicaThatHasLostItsData) {
 TEST_F(Verdict, IgnoresALeaderWithoutAMajority) {
   report("c", "c", raft("leader", "c"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: kv has no quorum, because nodes a and b are "
-                                    "unreachable (2 of 3 are needed) | start a or b"));
+                                    "unreachable (2 of 3 are needed) | start or restart a or b"));
   EXPECT_FALSE(health().services[0].partitions[0].leader);
 }
 
@@ -374,7 +375,8 @@ TEST_F(Verdict, CountsNoReplicaThatHasLostItsDataTowardTheQuorum) {
 TEST_F(Verdict, NamesTheNodeForWhichTheBootstrapWaits) {
   for (const auto* node : {"a", "b"})
     report(node, "ab", replica("bootstrap", "") + R"(,"reason":"waits for c")");
-  EXPECT_THAT(verdict(), testing::EndsWith("; waits for c | start c, or repair the network"));
+  EXPECT_THAT(verdict(),
+              testing::EndsWith("; waits for c | start or restart c, or repair the network"));
 }
 
 TEST_F(Verdict, ReportsALaggingReplicaAndAFullDisk) {
@@ -396,7 +398,8 @@ TEST_F(Verdict, CountsTheReplicasThatHaveLeftTowardTheSizeOfAQuorum) {
   EXPECT_THAT(verdict(), HasSubstr("if nothing changes, run the command recover"));
   observations[2].status.reset();
   for (const auto* node : {"a", "b"}) report(node, "ab", rejecting);
-  EXPECT_THAT(verdict(), HasSubstr("node c is unreachable (3 of 5 are needed) | start c"));
+  EXPECT_THAT(verdict(),
+              HasSubstr("node c is unreachable (3 of 5 are needed) | start or restart c"));
 }
 
 TEST_F(Verdict, AdvisesARecoveryIfAReplicaOfAServingPartitionWaitsForANodeThatHasLeft) {
@@ -470,7 +473,7 @@ TEST_F(Verdict, ShowsNoSingletonOnAnUnreachableNode) {
   config.singletons.emplace_back().name = "tickets";
   report("c", "c", R"("name":"tickets",)" + replica("passive", "a"));
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node runs the singleton tickets, because "
-                                    "nodes a and b are unreachable | start a or b"));
+                                    "nodes a and b are unreachable | start or restart a or b"));
   report("b", "bc", R"("name":"tickets",)" + replica("active", "b"));
   report("c", "bc", R"("name":"tickets",)" + replica("passive", "b"));
   EXPECT_THAT(verdict(), StartsWith("degraded: node a is unreachable; one more failure can stop"));
@@ -482,7 +485,7 @@ TEST_F(Verdict, CountsNoGranterWithAnEmptyDisk) {
   report("a", "ac", R"("name":"tickets",)" + replica("abstaining", ""));
   report("c", "ac", R"("name":"tickets",)" + replica("passive", ""));
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node runs the singleton tickets, because "
-                                    "node b is unreachable | start b"));
+                                    "node b is unreachable | start or restart b"));
   report("a", "abc", R"("name":"tickets",)" + replica("abstaining", "b"));
   report("b", "abc", R"("name":"tickets",)" + replica("active", "b"));
   report("c", "abc", R"("name":"tickets",)" + replica("passive", "b"));
@@ -517,7 +520,8 @@ TEST_F(Verdict, SeesNoOutageInADeadNodeThatStoresNothing) {
   report_healthy_raft();
   EXPECT_EQ(
       verdict(),
-      "degraded: node d is unreachable; the other nodes serve all requests | start d, or repair "
+      "degraded: node d is unreachable; the other nodes serve all requests | start or restart d, "
+      "or repair "
       "the network; if d is lost for good, add a node with run --join, and run nodes remove d");
   view.nodes.back().membership = node_membership::draining;
   EXPECT_THAT(verdict(), StartsWith("healthy: all 3 nodes")) << "a drained node may be stopped";
@@ -550,8 +554,9 @@ TEST_F(Verdict, IsDegradedWithoutTheMajorityOfTheMetadataGroup) {
   add_fourth_node().replicas = ids("d");
   report("c", "cd", replica("proxy", "a"));
   report("d", "cd", raft("leader", "d", 1, "d"));
-  EXPECT_THAT(verdict(), StartsWith("degraded: nodes a and b are unreachable, so the metadata "
-                                    "group has no majority; joins and moves wait | start a or b"));
+  EXPECT_THAT(verdict(),
+              StartsWith("degraded: nodes a and b are unreachable, so the metadata "
+                         "group has no majority; joins and moves wait | start or restart a or b"));
   EXPECT_THAT(verdict(), HasSubstr("recover"));
   EXPECT_THAT(node_list(nullptr),
               HasSubstr(R"("controller":"","pause_reason":"joins and moves wait)"));

@@ -36,8 +36,8 @@ def check(actual, expected, what):
 
 
 class Archive(Cluster):
-    def __init__(self, program):
-        super().__init__(program, SETTINGS, name="archive")
+    def __init__(self, program, joiners=()):
+        super().__init__(program, SETTINGS, name="archive", joiners=joiners)
 
     def call(self, path, body, key=None, *, node="a", status=200):
         """Repeats a call under one idempotency key until it has `status`. Returns the JSON of the response."""

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Upgrades a cluster node by node under load, and back. Every call must succeed, and its work must end.
 
+In each direction, replicas also move to a further node and away from it, while the cluster runs both programs.
+
 Usage: upgrade_test.py OLD_ARCHIVE_PROGRAM NEW_ARCHIVE_PROGRAM      `make check-upgrade` builds both programs
 """
 
@@ -13,6 +15,7 @@ import threading
 sys.dont_write_bytecode = True
 from archive import SERVICES, WITH_LEADER, Archive
 
+JOINERS = "de"  # One for each direction.
 ROUNDS_PER_PHASE = 10
 PADDING = "x" * 30_000  # The rounds of one phase overrun the retained log, so a node returns by a snapshot.
 
@@ -37,6 +40,23 @@ class Client:
                 self.cluster.expect(f"{self.service}/{key} at {node}", lambda: self.cluster.ledger(self.service, key, node).get("total"), 1)
 
 
+def move_replicas(cluster, joiner, run_phase):
+    def replicas_at_rest():
+        """Returns the number of replicas on `joiner`, or None during a move."""
+        status, listed = cluster.request("a", "GET", "/api/v1/nodes")
+        if status == 200 and not listed.get("moves"):
+            return sum(each.get("replicas", 0) for each in listed["nodes"] if each["name"] == joiner)
+
+    cluster.start(joiner)
+    count = cluster.wait_until(f"replicas to move to {joiner}", replicas_at_rest)
+    run_phase()
+    cluster.command("nodes", "drain", joiner)
+    cluster.expect(f"replicas to leave {joiner}", replicas_at_rest, 0)
+    cluster.stop(joiner)
+    cluster.command("nodes", "remove", joiner)
+    print(f"{count} replicas have moved to node {joiner} and back", flush=True)
+
+
 def upgrade_and_return(cluster, programs, serving, run_phase):
     for number, (program, node) in enumerate(itertools.product(programs, "abc")):
         trips = [(f"{service}/trip/trip{number}/Start", f"{service}/gate/trip{number}/Open") for service in WITH_LEADER]
@@ -55,10 +75,12 @@ def upgrade_and_return(cluster, programs, serving, run_phase):
             cluster.expect(start, lambda: cluster.call(start, {}, start, node=node), {"text": "done"})
         run_phase()
         print(f"node {node} runs {program}", flush=True)
+        if node == "a":
+            move_replicas(cluster, JOINERS[number // 3], run_phase)
 
 
 def main(old, new):
-    with Archive(old) as cluster, concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
+    with Archive(old, JOINERS) as cluster, concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
         cluster.start("abc")
         cluster.wait_until_healthy("a")
         serving, stopped = set("abc"), threading.Event()

@@ -37,7 +37,6 @@ void hook_schedule::want(hook_call call) {
   wanted_ = std::move(call);
   due_at_ = time_point::min();
   failures_.reset();
-  last_error_.clear();
   if (running_) running_->is_superseded = true;
 }
 
@@ -56,8 +55,8 @@ std::optional<hook_call> hook_schedule::start_next(time_point now) {
 
 void hook_schedule::on_ended(const std::string& error, time_point now) {
   const auto ended = *std::exchange(running_, std::nullopt);
-  // A run for an earlier role says nothing about this role, unless both roles have the same hook.
-  if (ended.kind == wanted_->kind) last_error_ = error;
+  last_kind_ = ended.kind;
+  last_error_ = error;
   if (ended.is_superseded) return;
   failures_ = error.empty() ? 0 : failures_.value_or(0) + 1;
   if (error.empty()) return;
@@ -72,6 +71,10 @@ std::optional<hook_kind> hook_schedule::running() const {
 
 std::optional<time_point> hook_schedule::retry_at() const {
   return failures_ > 0u && !running_ ? due_at_ : std::nullopt;
+}
+
+std::string hook_schedule::last_error() const {
+  return wanted_ && wanted_->kind == last_kind_ ? last_error_ : "";
 }
 
 workload_state hook_schedule::state() const {

@@ -53,7 +53,9 @@ class hook_schedule {
   std::optional<time_point> retry_at() const;
   /// Returns the state of wanted(). It is `starting` until the first run has ended.
   workload_state state() const;
-  const std::string& last_error() const { return last_error_; }
+  /// Returns the error of the last run that has ended, if that was the hook of wanted(). A run for
+  /// an earlier role counts too, so that a flapping role cannot hide a failing hook.
+  std::string last_error() const;
 
  private:
   /// A hook that is in progress.
@@ -71,6 +73,7 @@ class hook_schedule {
   std::optional<time_point> due_at_;  ///< When `wanted_` must run next, if at all.
   /// The consecutive failures of `wanted_`, or nullopt if no run has ended yet.
   std::optional<unsigned> failures_;
+  hook_kind last_kind_ = hook_kind::passive;  ///< Of the last run that has ended.
   std::string last_error_;
 };
 

@@ -242,6 +242,9 @@ TEST(HookSchedule, ReportsTheFailureOfARunFromAnEarlierEpoch) {
   schedule.on_ended("exit code 1", at(1s));
   EXPECT_EQ(schedule.last_error(), "exit code 1");
   EXPECT_EQ(schedule.start_next(at(1s))->epoch, epoch{3});
+  schedule.on_role_changed({"vip", role::passive, {4}, ""});
+  schedule.on_role_changed({"vip", role::active, {5}, ""});
+  EXPECT_EQ(schedule.last_error(), "exit code 1") << "no hook has succeeded since";
 }
 
 TEST(HookSchedule, RetriesWithABoundedBackoff) {

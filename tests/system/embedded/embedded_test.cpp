@@ -149,10 +149,9 @@ TEST_F(EmbeddedNode, LetsTheProgramExitWhileItWorks) {
   const auto exit_under_load = [this](std::optional<us::embedded_node>& node,
                                       std::string_view place) {
     auto options = options_of('a', "a", "partitions = 4");
-    static std::atomic<bool> is_log_fatal = false;
     options.on_log = [](us::severity, const std::string& line) {
       std::fprintf(stderr, "%s\n", line.c_str());
-      if (is_log_fatal.exchange(false)) std::exit(0);
+      if (line.find("asked by") != line.npos) std::exit(0);
     };
     node.emplace(embedded_app, options);
     if (!node->wait_until_ready(60s)) std::exit(1);
@@ -161,8 +160,8 @@ TEST_F(EmbeddedNode, LetsTheProgramExitWhileItWorks) {
                        [](auto item) { item.initPadding(2000); }, {.idempotency_key = key});
     if (place == "main") std::exit(0);
     if (place == "callback") node->read(visits).then([](const auto&) { std::exit(0); });
-    is_log_fatal = place == "on_log";
-    if (is_log_fatal) node->call<Ask>(us::ref<desk>{"k"}, [](auto ask) { ask.setText("log"); });
+    if (place == "on_log")
+      node->call<Ask>(us::ref<desk>{"k"}, [](auto ask) { ask.setText("log"); });
     for (;;) ::pause();
   };
   std::optional<us::embedded_node> local_node;

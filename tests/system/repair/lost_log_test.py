@@ -133,7 +133,9 @@ class LostLog(unittest.TestCase):
             cluster.add_keys(10)
             for _ in range(2):
                 cluster.start("c")
-                cluster.wait_until("the finding", lambda: "last copy of committed writes in kv/*.damaged" in verdict_of(cluster, "a")["reason"])
+                # The metadata group may have a last copy too, whose finding then comes first.
+                cluster.wait_until("the finding", lambda: any(each["code"] == "last_copy" and "in kv/*.damaged" in each["reason"]
+                                                              for each in (cluster.overview("a") or {}).get("findings", [])))
                 self.assertEqual(verdict_of(cluster, "a")["level"], "degraded")
                 cluster.kill("c")
                 cluster.wait_until("the outage", lambda: "unreachable" in verdict_of(cluster, "a")["reason"])

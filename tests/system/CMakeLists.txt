@@ -51,7 +51,7 @@ understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_t
 understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)
 understudy_test_run(http_threads LABEL cluster COST 20 COMMAND ${operator}/http_threads_test.py $<TARGET_FILE:orders>)
 understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.py $<TARGET_FILE:orders>)
-understudy_test_run(operator_procedures LABEL cluster COST 300 PROCESSORS 2 SOAK
+understudy_test_run(operator_procedures LABEL cluster COST 300 PROCESSORS 4 SOAK
                     COMMAND ${operator}/procedures_test.py $<TARGET_FILE:orders> 1000)
 understudy_test_run(openapi_and_origins LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/openapi_test.py $<TARGET_FILE:orders>)
 understudy_test(embedded_test LABEL unit FOLDER embedded COST 70 LINK understudy::app understudy::client flows_schemas)

@@ -7,6 +7,10 @@
 #include <chrono>
 #include <deque>
 
+#if UNDERSTUDY_CAF_1
+#include <caf/scheduler.hpp>
+#endif
+
 namespace understudy {
 
 namespace {

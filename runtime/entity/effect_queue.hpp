@@ -44,7 +44,7 @@ class effect_queue {
            std::int64_t arrival);
   void erase(std::string_view name);
 
-  // These three functions take an effect out of its line, and do nothing if it has ended.
+  // hold(), defer() and back_off() take an effect out of its line. They ignore an ended effect.
 
   /// The effect returns to its place at `until`.
   void hold(std::string_view name, time_point until);
@@ -54,7 +54,8 @@ class effect_queue {
   /// record shows a later attempt or an operator's `pending retry`.
   void back_off(std::string_view name, std::uint32_t number, std::int64_t due_ms, time_point until);
 
-  /// Ranks all `unranked` retries, given that the partition's clock reads `now_ms` at `now`.
+  /// Ranks all `unranked` retries, given that the partition's clock reads `now_ms` at `now`. Takes
+  /// time linear in size().
   void rank_retries(std::int64_t now_ms, time_point now);
   /// Returns the effects whose time has come to their lines.
   void wake(time_point now);

@@ -173,8 +173,14 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
   if (found == receivers_.end()) return;  // Another version of the program has this actor.
   auto& to = found->second;
   const auto now = proxy_.now();
-  if (to.singleton)
+  if (to.singleton) {
     instance.valid_until = now + to.singleton->heartbeat * to.singleton->missed_heartbeats;
+  } else if (const auto* known = to.instances.find(instance.node, now);
+             known != nullptr && known->start != instance.start && instance.node != node().id) {
+    // Either location may be a late one from a previous process, and no announcement will follow.
+    to.instances.forget(instance.node);
+    return query(instance.node);
+  }
   if (!is_live)
     to.instances.forget(instance.node);
   else if (!to.instances.add(instance, now))

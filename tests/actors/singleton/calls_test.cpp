@@ -218,6 +218,23 @@ TEST_P(RemoteActorCalls, AreNotExecutedAgainAfterARestart) {
   EXPECT_EQ(record.executions[1], 1);
 }
 
+TEST_P(RemoteActorCalls, ReachTheNewProcessAfterALateLocationFromTheOldOne) {
+  if (GetParam().is_singleton) return;  // A singleton repeats its location.
+  for (int round = 0; round < 10; ++round) {
+    // The next instance announces its location, and its node restarts before that arrives.
+    cluster.network().rules_for(host, home).extra_delay = 300ms;
+    cluster.network().set_reordering(1);
+    (void)client().call<Crash>(desk);
+    cluster.advance(250ms);
+    cluster.node(host).crash();
+    cluster.network().heal();
+    cluster.node(host).start();
+    cluster.advance(3s);
+    const auto outcome = take().wait();
+    ASSERT_TRUE(outcome.done()) << round << ": " << outcome.error_message();
+  }
+}
+
 TEST_P(RemoteActorCalls, AreExecutedAsOftenAsTheirOutcomesSayUnderFaults) {
   cluster.network().set_duplication(0.5);
   cluster.network().set_reordering(0.5);

@@ -120,7 +120,8 @@ struct TransferReply {
 struct RecoveryStateRequest {
   # Asks for a replica's recovery state. Sent by a replica with an empty data directory to learn
   # whether the group exists, and by a candidate that cannot win an election.
-  diskId @0 :UInt64;           # The id of the sender's data directory, echoed in the reply.
+  diskId @0 :UInt64;
+  # The id of the sender's data directory, or of its confirming poll. The reply echoes it.
 }
 
 struct RecoveryStateReply {

@@ -38,12 +38,36 @@ std::map<node_id, recovery_state> assigned_peer_states(bootstrap_actor* self,
   return states;
 }
 
+/// Returns true if `peer` has replied, also to the confirming poll if there is one.
+bool has_replied(const bootstrap_state& s, node_id peer) {
+  return s.confirmation ? s.confirmation->repliers.contains(peer) : s.peer_states.contains(peer);
+}
+
+void send_poll(bootstrap_actor* self) {
+  const auto& confirmation = self->state.confirmation;
+  const auto id = confirmation ? confirmation->id : self->store().recovery.disk_id;
+  self->broadcast<message::RecoveryStateRequest>(
+      assigned_nodes(self),
+      [id](message::RecoveryStateRequest::Builder request) { request.setDiskId(id); });
+}
+
+/// Returns true if all `peer_states` are confirmed. Starts the confirming poll if there is none.
+bool confirm(bootstrap_actor* self, const std::map<node_id, recovery_state>& peer_states) {
+  auto& s = self->state;
+  if (!s.confirmation && !peer_states.empty()) {
+    s.confirmation = {.id = self->node().ports.random->next()};
+    send_poll(self);
+  }
+  return std::ranges::all_of(peer_states,
+                             [&](const auto& each) { return has_replied(s, each.first); });
+}
+
 /// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
 /// a group that has lost all disks.
 std::string describe_wait(bootstrap_actor* self) {
   std::vector<std::string> missing;
   for (const auto member : assigned_nodes(self))
-    if (member != self->node().id && !self->state.peer_states.contains(member))
+    if (member != self->node().id && !has_replied(self->state, member))
       missing.push_back(self->node().name_of(member));
   return missing.empty() ? no_data_text(self->group().service.name())
                          : waiting_for_nodes_text(missing);
@@ -94,13 +118,17 @@ void try_decide(bootstrap_actor* self) {
   const auto initial = rules::initial_replicas(self->group().assignment_or_all_nodes());
   if (std::ranges::count(initial, self->node().id) == 0) return join_existing_group(self);
   const auto peer_states = assigned_peer_states(self, initial);
+  const bool has_voter =
+      std::ranges::any_of(peer_states, [](const auto& each) { return each.second.can_vote(); });
   std::vector<initial_member> initial_members;
   switch (rules::decide_bootstrap(self->node().id, recovery, peer_states,
                                   assigned_nodes(self).size())) {
     case rules::bootstrap_decision::wait: return;
-    case rules::bootstrap_decision::recover: return join_existing_group(self);
+    case rules::bootstrap_decision::recover:
+      if (has_voter || confirm(self, peer_states)) join_existing_group(self);
+      return;
     case rules::bootstrap_decision::bootstrap:
-      if (self->group().existing) return;
+      if (self->group().existing || !confirm(self, peer_states)) return;
       report_bootstrap(self);
       initial_members.push_back({self->node().id, recovery.disk_id});
       for (const auto& [node, peer_state] : peer_states)
@@ -123,10 +151,7 @@ void warn_still_waiting(bootstrap_actor* self) {
 void poll_members(bootstrap_actor* self) {
   try_decide(self);  // The view may have changed.
   if (self->state.decided || self->is_ending()) return;
-  self->broadcast<message::RecoveryStateRequest>(
-      assigned_nodes(self), [self](message::RecoveryStateRequest::Builder request) {
-        request.setDiskId(self->store().recovery.disk_id);
-      });
+  send_poll(self);
   if (auto reason = describe_wait(self); reason != self->state.wait_reason)
     self->announce_leader({}, self->state.wait_reason = std::move(reason));
   if (self->now() - self->state.last_warning_at > warning_interval) warn_still_waiting(self);
@@ -135,12 +160,20 @@ void poll_members(bootstrap_actor* self) {
 
 void handle_recovery_state_reply(bootstrap_actor* self, message::RecoveryStateReply::Reader reply,
                                  const sender& from) {
-  if (reply.getRequesterDiskId() != self->store().recovery.disk_id)
-    return;  // The reply is addressed to a previous data directory of this node.
-  if (auto peer_state = read_recovery_state(reply)) {
-    self->state.peer_states[from.node] = std::move(*peer_state);
-    try_decide(self);
-  }
+  auto& s = self->state;
+  const bool is_confirmation = s.confirmation && reply.getRequesterDiskId() == s.confirmation->id;
+  if (!is_confirmation && reply.getRequesterDiskId() != self->store().recovery.disk_id)
+    return;  // The reply is for a previous data directory of this node, or for an abandoned poll.
+  auto reported = read_recovery_state(reply);
+  if (!reported) return;
+  const auto known = s.peer_states.find(from.node);
+  if (known == s.peer_states.end() || known->second.kind != reported->kind ||
+      known->second.disk_id != reported->disk_id)
+    s.confirmation.reset();
+  else if (is_confirmation)
+    s.confirmation->repliers.insert(from.node);
+  s.peer_states[from.node] = std::move(*reported);
+  try_decide(self);
 }
 
 }  // namespace

@@ -14,6 +14,11 @@
 /// - Otherwise the group already exists, and the replica may have lost data. The replica starts as
 ///   `recovering`: it does not count toward quorums until it has caught up (recovery_state.hpp).
 ///
+/// A decision that rests on the replies of all nodes needs a second poll that changes none of them.
+/// Suppose that a hears that c is fresh, that b and c then create the group and commit entries, and
+/// that b loses its disk. Node a now hears that b is fresh too. If it did not ask c again, it would
+/// create the group a second time, and a and b would overwrite the entries.
+///
 /// A replica that a move has added never bootstraps, and neither does any replica of a group that
 /// has completed a move (rules::initial_replicas()). Such a replica starts as `recovering` at once.
 /// A directory that is newer than the group (directory_origin) waits instead of creating it.
@@ -22,13 +27,22 @@
 
 #include "actors/leader_follower/role_actor.hpp"
 
+#include <set>
+
 namespace understudy::raft {
+
+/// A poll that began after the last change in the replies of the peers.
+struct confirming_poll {
+  std::uint64_t id;  ///< A random number that the requests carry in place of the disk id.
+  std::set<node_id> repliers = {};
+};
 
 struct bootstrap_state {
   static constexpr role role_kind = role::bootstrap;
   void check_invariants(const replica_store& store) const;
 
   std::map<node_id, recovery_state> peer_states;
+  std::optional<confirming_poll> confirmation;
   bool decided = false;
   time_point last_warning_at;
   std::string wait_reason;  ///< Why bootstrap is waiting, as last reported to the supervisor.

@@ -9,6 +9,8 @@
 
 #include <gtest/gtest.h>
 
+#include "messages/leader_follower.capnp.h"
+
 namespace understudy::test {
 
 using namespace raft;
@@ -265,6 +267,51 @@ TEST(Bootstrap, WaitsForEveryInitialMember) {
   EXPECT_TRUE(cluster.wait_for_leader(2s));
   cluster.start_clients();
   cluster.sim().run_for(500ms);
+  cluster.finish();
+}
+
+/// Lets b and c create the group, while a has last heard that c is fresh, and nothing from b.
+void bootstrap_without_a(sim_cluster& cluster) {
+  auto& network = cluster.sim().network();
+  network.set_observer([&](const sim::frame_event& sent) {
+    if (sent.from == 1 && sent.type == capnp::typeId<message::RecoveryStateRequest>())
+      for (const auto* each : {"a", "c"}) network.cut("b", each);
+  });
+  cluster.sim().run_for(1s);
+  network.set_observer({});
+  network.heal_link("b", "c");
+  const auto has_decided = [&] {
+    return cluster.sim().timeline().text().find("lists begins empty") != std::string::npos;
+  };
+  ASSERT_TRUE(cluster.sim().run_until(has_decided, 1s));
+  network.cut("c", "a");
+  ASSERT_TRUE(cluster.wait_for_leader(3s));
+}
+
+TEST(Bootstrap, KeepsItsQuorumIfADiskIsLostBeforeTheLastMemberHasJoined) {
+  sim_cluster cluster{{.seed = test_seed()}};
+  auto& world = cluster.sim();
+  ASSERT_NO_FATAL_FAILURE(bootstrap_without_a(cluster));
+  world.node("b").restart_empty();
+  world.run_for(2s);
+  world.network().heal_link("b", "a");
+  world.run_for(1s);
+  cluster.heal_and_expect_progress();
+  cluster.finish();
+}
+
+TEST(Bootstrap, IsNotRepeatedIfADiskIsLostBeforeTheLastMemberHasJoined) {
+  sim_cluster cluster{{.seed = test_seed()}};
+  auto& world = cluster.sim();
+  ASSERT_NO_FATAL_FAILURE(bootstrap_without_a(cluster));
+  cluster.start_clients();
+  world.run_for(1s);
+  world.network().isolate({"c"});
+  world.node("b").restart_empty();
+  world.network().heal_link("b", "a");
+  world.run_for(3s);
+  EXPECT_EQ(cluster.leader(), "") << "only c has the acknowledged writes";
+  cluster.heal_and_expect_progress();
   cluster.finish();
 }
 

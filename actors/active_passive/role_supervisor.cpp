@@ -16,6 +16,17 @@
 
 namespace understudy::active_passive {
 
+namespace {
+
+/// Returns true if a granter without a lease record learns the last grant from other granters.
+bool can_merge(const group& of, const cluster_view& view) {
+  const auto* granters = view.find_assignment(of.name, 0);
+  return of.safety == safety::lease && view.generation() > 0 && granters != nullptr &&
+         granters->replicas.size() > 1;
+}
+
+}  // namespace
+
 caf::actor spawn_role_supervisor(caf::actor_system& system, const node_ptr& node, group settings) {
   settings.supervisor_key = replica_key(settings.name);
   if (settings.directory.empty()) settings.directory = settings.name;
@@ -172,6 +183,11 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   if (!record && group_->safety == safety::heartbeat && group_->reports_obstacles) {
     log_event(
         "starts without its epoch and maintenance mode, because its lease file is unreadable");
+    return on_lease_file_loaded(lease_record{});
+  }
+  // As after the loss of its disk, the node grants nothing until it has merged (promise_merge.hpp).
+  if (!record && record.error().code == errc::corrupted && can_merge(*group_, *node().view())) {
+    log_event("asks the other granters for the last grant, because its lease file is corrupted");
     return on_lease_file_loaded(lease_record{});
   }
   if (!record) {

@@ -2,6 +2,7 @@
 #include <understudy/testing.hpp>
 
 #include "runtime/cluster/view_codec.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
 #include "tests/support/simulated_console.hpp"
 
 #include <gmock/gmock.h>
@@ -68,6 +69,26 @@ TEST(FailingSingleton, IsBackSoonAfterManyBadRequests) {
     }
     EXPECT_THAT(cluster.status(), HasSubstr(" keeps failing: a bad request"));
   }
+}
+
+TEST(SingletonGranter, ReplacesACorruptedLeaseFileFromTheOtherGranters) {
+  importer_cluster cluster{{.seed = test_seed()}};
+  ASSERT_TRUE(cluster.runs_within(5s));
+  cluster.advance(3s);
+  cluster.node("b").crash();
+  {
+    const auto disk =
+        sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.world().node("b").disk()));
+    auto file = disk->open("singleton-importer/promise", open_mode::read_write);
+    ASSERT_TRUE(file) << file.error().text;
+    ASSERT_TRUE((*file)->write_at(0, std::vector(1024, std::byte{0xa5})));
+  }
+  cluster.node("b").start();
+  cluster.advance(10s);
+  EXPECT_THAT(cluster.status(), testing::StartsWith("healthy"));
+  cluster.node("a").crash();
+  cluster.advance(10s);
+  EXPECT_NE(cluster.host(), "") << "b and c are a majority";
 }
 
 TEST(FailingSingleton, IsNamedInTheStatusWhileItMovesAndUntilItIsCured) {

@@ -5,6 +5,9 @@ project(understudy VERSION 0.1.0 LANGUAGES C CXX)  # CapnProto's package needs C
 # build time.
 if(CMAKE_CXX_FLAGS_RELWITHDEBINFO STREQUAL "-O2 -g -DNDEBUG")  # CMake's default, so the user has not set any flags.
   set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
+  if(UNDERSTUDY_SANITIZE)  # Instrumented code is several times larger, and -O1 compiles it faster.
+    set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O1 -g1 -DNDEBUG")
+  endif()
 endif()
 
 set(CMAKE_CXX_STANDARD 20)

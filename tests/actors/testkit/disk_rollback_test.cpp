@@ -106,7 +106,11 @@ TEST(DiskRollback, AFollowerNoticesALeaderWhoseLogEndsBeforeItsOwnBegins) {
   }
   cluster.start({"a"});
   sim.run_for(5s);
-  EXPECT_EQ(sim.coverage().count(coverage_point::committed_log_diverged), 1u);
+  // The metadata group diverges too if it has elected a leader since the backups.
+  const bool has_metadata_diverged =
+      sim.timeline().text().find("role_crashed service=_metadata") != std::string::npos;
+  EXPECT_EQ(sim.coverage().count(coverage_point::committed_log_diverged),
+            has_metadata_diverged ? 2u : 1u);
   EXPECT_TRUE(sim.node("b").stop());
   EXPECT_EQ(cluster.add("a"), 6) << "a is part of the quorum again";
 }

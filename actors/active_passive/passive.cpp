@@ -61,8 +61,14 @@ class passive_actor final : public role_base {
 
   /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
   /// timeout after the last heartbeat of such a candidate.
+  ///
+  /// This node's reluctance outlasts its cause by a timeout, because the cause may be a shared one.
+  /// At the first start, all nodes are reluctant until a majority can grant the lease. The first
+  /// node that learns of this majority must not overtake the preferred candidate.
   time_point defer_to_candidates_until() {
-    const auto own = own_contender();
+    auto own = own_contender();
+    if (own.is_reluctant) reluctant_until_ = now() + timing().heartbeat_timeout();
+    own.is_reluctant = now() < reluctant_until_;
     time_point until{};
     for (const auto& [node, peer] : view().peers)
       if (peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at &&
@@ -233,6 +239,7 @@ class passive_actor final : public role_base {
   std::uint64_t timer_generation_ = 0;
   bool probing_ = false;
   bool was_selected_ = true;
+  time_point reluctant_until_{};  ///< See defer_to_candidates_until().
 };
 
 }  // namespace

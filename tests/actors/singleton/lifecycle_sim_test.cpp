@@ -146,6 +146,14 @@ TEST(PreferredNode, RunsTheSingletonFromTheStart) {
     }
 }
 
+TEST(PreferredNode, IsNotOvertakenByANodeThatLearnsFirstOfTheGranters) {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    importer_cluster cluster{{.seed = seed, .priorities = {{"b", 100}}}};
+    ASSERT_TRUE(cluster.runs_within(5s));
+    EXPECT_EQ(cluster.starts, "b") << "seed " << seed;
+  }
+}
+
 TEST(PreferredNode, TakesTheSingletonBackOnceItHasBeenStable) {
   for (const auto kind : {fault_kind::kill, fault_kind::pause, fault_kind::partition}) {
     SCOPED_TRACE(to_string(kind));

@@ -23,8 +23,8 @@ class candidate_actor final : public role_base {
     set_epoch(newest);
     if (group().safety == safety::lease) tally_ = make_lease_tally();
     unaccounted_ = takeover().unaccounted_rivals(handoff().handed_over);
-    std::ranges::stable_partition(unaccounted_,
-                                  [this](node_id each) { return each == handoff().previous; });
+    std::stable_partition(unaccounted_.begin(), unaccounted_.end(),
+                          [this](node_id each) { return each == handoff().previous; });
     if (!unaccounted_.empty()) ask_for_consent(candidacy_number_ = node().ports.random->next() | 1);
     dispatch_table table{
         {on<message::LeaseReply>(std::bind_front(&candidate_actor::on_lease_reply, this)),

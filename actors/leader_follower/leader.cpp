@@ -7,6 +7,7 @@
 #include "actors/leader_follower/replication/in_sync.hpp"
 #include "actors/leader_follower/replication/replicator.hpp"
 #include "actors/leader_follower/snapshots/snapshot_sender.hpp"
+#include "actors/replica/client_messages.hpp"
 #include "actors/replica/periodic_tasks.hpp"
 #include "runtime/coverage.hpp"
 #include "runtime/ensure.hpp"

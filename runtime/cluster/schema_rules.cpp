@@ -86,10 +86,13 @@ bool is_replacement(const type_layout& earlier, const type_layout& later, std::u
 bool undoes_replacement(const type_layout& before, const type_layout& after, std::uint16_t from,
                         std::uint16_t to) {
   if (!is_replacement(after, before, to, from)) return false;
-  const auto lower = [](unsigned char letter) { return std::tolower(letter); };
-  return !std::ranges::search(ungrouped_name(before.fields.at(to)),
-                              ungrouped_name(after.fields.at(to)), {}, lower, lower)
-              .empty();
+  const auto lowercase_name = [to](const type_layout& type) {
+    std::string name{ungrouped_name(type.fields.at(to))};
+    for (auto& each : name)
+      each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
+    return name;
+  };
+  return lowercase_name(before).find(lowercase_name(after)) != std::string::npos;
 }
 
 /// Describes how the name at `ordinal` of `after` has changed its number, or returns "". Ordinals

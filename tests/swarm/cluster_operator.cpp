@@ -15,8 +15,6 @@
 
 #include <fmt/ranges.h>
 
-#include <ranges>
-
 #include "messages/leader_follower.capnp.h"
 
 namespace understudy::swarm {
@@ -51,9 +49,10 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
   if (const auto& node = cluster.world().node(name); !node.running())
     return blames(node.exit_message());
   int restarts = 0;
-  for (const auto& each : cluster.world().timeline().entries() | std::views::reverse) {
-    if (each.message == "start " + name) break;
-    restarts += each.node == name && each.name == "child_restarts" && blames(each.message);
+  const auto& entries = cluster.world().timeline().entries();
+  for (auto each = entries.rbegin(); each != entries.rend(); ++each) {
+    if (each->message == "start " + name) break;
+    restarts += each->node == name && each->name == "child_restarts" && blames(each->message);
   }
   return restarts > 3;
 }

@@ -6,7 +6,6 @@
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 namespace understudy::raft {
@@ -21,10 +20,11 @@ entry_id later_entry(const entry_id& first, const entry_id& second) {
 
 /// Returns the last entry that an intact record of the log names.
 result<entry_id> last_logged_entry(disk& storage, const std::string& directory) {
-  const auto names = list_segments(storage, directory);
+  auto names = list_segments(storage, directory);
   if (!names) return names.error();
+  std::ranges::reverse(*names);
   entry_id last;
-  for (const auto& name : std::views::reverse(*names)) {
+  for (const auto& name : *names) {
     auto bytes = read_segment(storage, path_in(directory, name));
     if (!bytes) return bytes.error();
     const auto seed = name.seed();

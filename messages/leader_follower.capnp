@@ -140,6 +140,7 @@ struct RecoveryStateReply {
 struct Admitted {
   # Sent by the leader to a recovering replica that has caught up and counts toward quorums again.
   diskId @0 :UInt64;           # The disk id with which the replica requested admission.
+  initialMembers @1 :List(RecoveryStateReply.InitialMember);
 }
 
 # One entry of the Raft log: the effects of one batch of requests.

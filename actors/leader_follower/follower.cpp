@@ -313,6 +313,8 @@ void handle_admitted(follower_actor* self, message::Admitted::Reader admitted, c
   const bool has_voted = !self->log().vote().candidate.is_none();
   if (!next.votes_intact && !has_voted) self->log().store_vote({from.epoch, from.node}, nullptr);
   next.admit();
+  if (!mutant(bug::initial_members_not_inherited))
+    next.initial_members = read_initial_members(admitted);
   persist_recovery_state(self, std::move(next), [self] {
     coverage_mark(coverage_point::admitted);
     const bool is_joining =

@@ -474,9 +474,9 @@ TEST(Findings, AGroupIsCreatedAlthoughFilesAreCopiedDuringTheFirstStart) {
 }
 
 // Nodes b and c create the group, and d crashes before it has joined. Then a replaces b, and c
-// loses its disk. No replica lists d as an initial member any more, so d starts as recovering, and
-// the group needs `recover`.
-TEST(Findings, DISABLED_AnInitialMemberJoinsAfterTheOthersAreGone) {
+// loses its disk. No replica listed d as an initial member any more, so d started as recovering,
+// and the group needed `recover`.
+TEST(Findings, AnInitialMemberJoinsAfterTheOthersAreGone) {
   expect_no_finding(plan_with_crash_in_first_start(26ms), 2);
 }
 

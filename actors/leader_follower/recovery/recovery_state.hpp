@@ -40,7 +40,6 @@
 #include "runtime/ports/disk.hpp"
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -61,7 +60,8 @@ struct initial_member {
 struct recovery_state {
   recovery_kind kind = recovery_kind::member;
   std::uint64_t disk_id = 0;  ///< Random id of the data directory; 0 (unknown) only in tests.
-  /// The group's initial members, if this replica took part in the bootstrap.
+  /// The group's initial members, from the bootstrap or from the leader that has admitted this
+  /// replica (bootstrap_poll.hpp). Empty before that, and after a forced recovery.
   std::vector<initial_member> initial_members;
   /// While recovering: true if the replica may have lost entries, but no votes.
   bool votes_intact = false;
@@ -118,26 +118,26 @@ typed_handler recovery_state_handler(role_base* self);
 /// Decodes a peer's recovery state. Returns nullopt if the kind is unknown.
 std::optional<recovery_state> read_recovery_state(message::RecoveryStateReply::Reader reply);
 
+/// Decodes the field `initialMembers` of a message or a manifest.
+template <class Reader>
+std::vector<initial_member> read_initial_members(Reader from) {
+  std::vector<initial_member> members;
+  for (const auto each : from.getInitialMembers())
+    members.push_back({{each.getNode()}, each.getDiskId()});
+  return members;
+}
+
+/// Encodes the field `initialMembers` of a message or a manifest.
+template <class Builder>
+void write_initial_members(Builder to, const std::vector<initial_member>& members) {
+  auto list = to.initInitialMembers(static_cast<unsigned>(members.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setNode(members[i].node.value);
+    list[i].setDiskId(members[i].disk_id);
+  }
+}
+
 namespace rules {
-
-enum class bootstrap_decision : unsigned char {
-  wait,       ///< Some members have not replied yet.
-  bootstrap,  ///< All members have empty data directories, so create the group.
-  join,       ///< A peer has bootstrapped the group with this data directory as an initial member.
-  /// The group exists without this data directory, so the replica must recover.
-  recover,
-};
-/// Decides whether a replica with an empty data directory waits, creates the group, joins or
-/// recovers. `peer_states` holds the latest recovery state reported by each other member.
-bootstrap_decision decide_bootstrap(node_id self, const recovery_state& local_state,
-                                    const std::map<node_id, recovery_state>& peer_states,
-                                    std::size_t member_count);
-
-/// Returns the initial members recorded by a peer, if that list includes this node with the current
-/// disk id. Otherwise returns an empty list.
-std::vector<initial_member> find_initial_members(
-    node_id self, const recovery_state& local_state,
-    const std::map<node_id, recovery_state>& peer_states);
 
 /// Returns how many non-recovering voters, including the leader, must confirm the leadership before
 /// a recovering replica counts again. A set of this size intersects every majority.

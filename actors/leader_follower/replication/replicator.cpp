@@ -349,6 +349,7 @@ void maybe_admit(leader_actor* self, tracked_follower& follower,
   if (!confirmed || follower.progress.match() < barrier->index) return;
   self->send_to<message::Admitted>(follower.node, [&](message::Admitted::Builder admitted) {
     admitted.setDiskId(follower.disk.id());
+    write_initial_members(admitted, self->store().recovery.initial_members);
   });
 }
 

@@ -7,6 +7,8 @@
 #include "actors/partitions/partition_manager.hpp"
 #include "actors/replica/snapshots/transfer_budget.hpp"
 #include "runtime/checkers/linearizability.hpp"
+#include "runtime/simulation/ports/sim_disk.hpp"
+#include "runtime/storage/quarantine.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 
@@ -525,6 +527,29 @@ TEST(RaftMoves, MoveTheOnlyReplicaAndNeverBootstrapAgain) {
   run.cluster.node(target).restart_empty();
   run.publish();
   EXPECT_FALSE(run.cluster.wait_for_leader(3s)) << "an empty replica must not serve";
+}
+
+TEST(RaftMoves, AnEmptyReplicaWithTheFirstViewDoesNotCreateAMovedGroupAgain) {
+  steered_cluster run;
+  const move_roles move{run};
+  run.cluster.node(move.source).kill();
+  run.begin(move.target, move.source);
+  run.publish();
+  ASSERT_TRUE(run.reaches(move.after));
+  run.finish();
+  run.publish();
+  run.cluster.advance(100ms);
+  for (const auto& name : {move.target, move.bystander, move.other}) run.cluster.node(name).kill();
+  for (const auto& name : run.initial) {
+    auto& node = run.cluster.node(name);
+    const auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk()));
+    ASSERT_TRUE(remove_tree(*disk, "counter"));
+    node.start();
+  }
+  const auto earlier_bytes = run.cluster.world().timeline().text(10'000).size();
+  EXPECT_FALSE(run.cluster.wait_for_leader(3s)) << "only " << move.target << " has the log";
+  EXPECT_THAT(run.cluster.world().timeline().text(10'000).substr(earlier_bytes),
+              testing::Not(testing::HasSubstr("counter begins empty")));
 }
 
 TEST(RaftMoves, WakeAQuiescentGroup) {

@@ -1,5 +1,5 @@
-// Table-driven unit tests for the pure rules of snapshot recovery, snapshot transfer, bootstrap and
-// admission (Raft thesis, chapter 5).
+// Table-driven unit tests for the pure rules of snapshot recovery, snapshot transfer and admission
+// (Raft thesis, chapter 5).
 #include "actors/leader_follower/recovery/recovery_state.hpp"
 #include "actors/leader_follower/snapshots/snapshot_loader.hpp"
 #include "actors/leader_follower/snapshots/snapshot_receiver.hpp"
@@ -13,7 +13,7 @@ namespace {
 
 using namespace understudy::rules;
 
-constexpr node_id a{1}, b{2}, c{3};
+constexpr node_id a{1}, b{2};
 constexpr snapshot_id at_ten{{10}, {2}, 77};
 
 snapshot_info taken(std::uint64_t index, std::uint64_t complete) {
@@ -120,29 +120,6 @@ TEST(RecoveryState, SurvivesRoundTrip) {
   EXPECT_TRUE(round_trips({.kind = member, .disk_id = 3, .initial_members = {}, .witness = true}));
   EXPECT_TRUE(
       round_trips({.kind = recovering, .disk_id = 3, .initial_members = {}, .votes_intact = true}));
-}
-
-const recovery_state fresh{recovery_kind::fresh, 10, {}};
-
-TEST(Bootstrap, NeedsReplyFromEveryMember) {
-  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 3), bootstrap_decision::wait);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}}, 3), bootstrap_decision::wait);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, fresh}, {c, fresh}}, 3), bootstrap_decision::bootstrap);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {}, 1), bootstrap_decision::bootstrap);
-}
-
-TEST(Bootstrap, InitialMemberWithSameDiskJoins) {
-  const recovery_state member{recovery_kind::member, 20, {{a, 10}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}}, 3), bootstrap_decision::join);
-}
-
-TEST(Bootstrap, MemberWithLostDiskRecovers) {
-  const recovery_state member{recovery_kind::member, 20, {{a, 9}, {b, 20}, {c, 30}}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, member}, {c, fresh}}, 3), bootstrap_decision::recover);
-  const recovery_state lost{recovery_kind::recovering, 20, {}};
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}, {c, fresh}}, 3), bootstrap_decision::recover);
-  EXPECT_EQ(decide_bootstrap(a, fresh, {{b, lost}}, 3), bootstrap_decision::wait)
-      << "c may have bootstrapped the group with a";
 }
 
 // The confirming voters must intersect every majority that includes the recovering replica.

@@ -179,16 +179,23 @@ void role_supervisor::load_lease_file() {
 
 void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   if (conditions_.stopping) return quit();
-  // Without a lease, the file holds no promise, and the addresses need an active node.
-  if (!record && group_->safety == safety::heartbeat && group_->reports_obstacles) {
+  const bool is_corrupted = !record && record.error().code == errc::corrupted;
+  // Without a lease, the file holds no promise, and the group needs an active node.
+  if (!record && group_->safety == safety::heartbeat &&
+      (is_corrupted || group_->reports_obstacles)) {
     log_event(
         "starts without its epoch and maintenance mode, because its lease file is unreadable");
     return on_lease_file_loaded(lease_record{});
   }
   // As after the loss of its disk, the node grants nothing until it has merged (promise_merge.hpp).
-  if (!record && record.error().code == errc::corrupted && can_merge(*group_, *node().view())) {
+  if (is_corrupted && can_merge(*group_, *node().view())) {
     log_event("asks the other granters for the last grant, because its lease file is corrupted");
     return on_lease_file_loaded(lease_record{});
+  }
+  // A singleton waits for the repair, because a failure would escalate and end the node's services.
+  if (is_corrupted && !group_->reports_obstacles) {
+    report_.set_disk_error(record.error().text);
+    return after(group_->timing.lease, [this] { load_lease_file(); });
   }
   if (!record) {
     node().ports.log->write(severity::event, group_->name + ": " + record.error().text);

@@ -48,6 +48,9 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
   };
   if (const auto& node = cluster.world().node(name); !node.running())
     return blames(node.exit_message());
+  if (const auto context = cluster.world().node(name).context())
+    for (const auto& each : context->notices->all({}))
+      if (each.code == finding_code::lease_file_failing && blames(each.values.at(1))) return true;
   int restarts = 0;
   const auto& entries = cluster.world().timeline().entries();
   for (auto each = entries.rbegin(); each != entries.rend(); ++each) {

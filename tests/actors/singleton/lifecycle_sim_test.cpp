@@ -71,19 +71,46 @@ TEST(FailingSingleton, IsBackSoonAfterManyBadRequests) {
   }
 }
 
-TEST(SingletonGranter, ReplacesACorruptedLeaseFileFromTheOtherGranters) {
-  importer_cluster cluster{{.seed = test_seed()}};
+constexpr auto lease_file = "singleton-importer/promise";
+
+auto disk_of(importer_cluster& cluster, const std::string& node) {
+  return sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.world().node(node).disk()));
+}
+
+void restart_with_corrupted_lease_file(importer_cluster& cluster, const std::string& node) {
   ASSERT_TRUE(cluster.runs_within(5s));
   cluster.advance(3s);
-  cluster.node("b").crash();
-  {
-    const auto disk =
-        sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.world().node("b").disk()));
-    auto file = disk->open("singleton-importer/promise", open_mode::read_write);
-    ASSERT_TRUE(file) << file.error().text;
-    ASSERT_TRUE((*file)->write_at(0, std::vector(1024, std::byte{0xa5})));
-  }
-  cluster.node("b").start();
+  cluster.node(node).crash();
+  const auto disk = disk_of(cluster, node);
+  auto file = disk->open(lease_file, open_mode::read_write);
+  ASSERT_TRUE(file) << file.error().text;
+  ASSERT_TRUE((*file)->write_at(0, std::vector(1024, std::byte{0xa5})));
+  cluster.node(node).start();
+}
+
+TEST(SingletonGranter, ReportsACorruptedLeaseFileThatNoOtherGranterCanReplace) {
+  importer_cluster cluster{{.nodes = 1, .seed = test_seed()}};
+  ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, "a"));
+  EXPECT_FALSE(cluster.runs_within(60s));
+  EXPECT_THAT(cluster.status(), HasSubstr("promise is corrupted"));
+  ASSERT_TRUE(disk_of(cluster, "a")->remove(lease_file));
+  EXPECT_TRUE(cluster.runs_within(5s));
+  EXPECT_THAT(cluster.status(), testing::StartsWith("healthy"));
+}
+
+TEST(SingletonGranter, DiscardsACorruptedLeaseFileWithoutALease) {
+  const auto use_heartbeats = [](cluster_config& config) {
+    config.singletons = {default_singleton("importer", {})};
+    config.singletons.front().uses_lease = false;
+  };
+  importer_cluster cluster{{.nodes = 1, .seed = test_seed(), .configure = use_heartbeats}};
+  ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, "a"));
+  EXPECT_TRUE(cluster.runs_within(5s));
+}
+
+TEST(SingletonGranter, ReplacesACorruptedLeaseFileFromTheOtherGranters) {
+  importer_cluster cluster{{.seed = test_seed()}};
+  ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, "b"));
   cluster.advance(10s);
   EXPECT_THAT(cluster.status(), testing::StartsWith("healthy"));
   cluster.node("a").crash();

@@ -144,6 +144,8 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
   const auto delay = std::exchange(entry.replacement_delay, std::nullopt);
+  // A long run ends the streak of failures, even if the run does not end with a failure.
+  if (!delay && now() - entry.started_at >= policy_.window) entry.streak = {};
   if (index >= stop_from_) {  // The supervisor was stopping this child anyway.
     entry.state =
         shutting_down_ || entry.spec.restart == restart::temporary ? phase::ended : phase::waiting;

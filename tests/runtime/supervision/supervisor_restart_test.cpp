@@ -86,6 +86,17 @@ TEST_F(SupervisorRestart, IncreasesBackoffWithConsecutiveFailures) {
   EXPECT_TRUE(child("a"));
 }
 
+TEST_F(SupervisorRestart, ForgetsOldFailuresOfAChildThatRestartsWithItsSibling) {
+  start("ab", strategy::rest_for_one);
+  crash(child("b"));
+  world.advance(seconds{60});
+  crash(child("a"));
+  world.advance(milliseconds{50});
+  crash(child("b"));
+  world.run();
+  EXPECT_EQ(world.log().matching("child_restarts").back().fields.at("attempt"), "1");
+}
+
 TEST_F(SupervisorRestart, DoesNotRestartTransientChildAfterNormalExit) {
   auto spec = make_spec(world.node(), script, "");
   spec.children = {make_child(world.node(), script, "a", restart::transient),

@@ -71,6 +71,24 @@ TEST(LeaderlessDisks, AnEmptyReplicaCountsOnlyAfterMergingWithBothPeers) {
   expect_b_to_wait_for_a(cluster);
 }
 
+// Node a may have last heard that c is new, and then hears the same from b.
+TEST(LeaderlessDisks, AnOldReplyFromTheFirstStartFormsNoEmptyQuorum) {
+  int writes = 0;
+  for (auto cut_at = 0ms; cut_at < 100ms; cut_at += 4ms) {
+    simulated_cluster cluster{leaderless_options(3), counter_service};
+    cluster.advance(cut_at);
+    cluster.network().isolate({"a"});
+    if (outcome_of(cluster, begin_add(cluster, "b", "x")) != "done") continue;
+    ++writes;
+    cluster.node("c").crash();
+    cluster.node("b").restart_empty();
+    cluster.network().heal();
+    cluster.advance(2s);
+    EXPECT_NE(outcome_of(cluster, begin_get(cluster, "a", "x")), "done") << cut_at.count();
+  }
+  EXPECT_GT(writes, 0);
+}
+
 // Node c has never seen the newer state of b, so only the file metadata reveals the restore.
 TEST(LeaderlessDisks, FilesFromABackupCountAsALostDisk) {
   simulated_cluster cluster{leaderless_options(3), counter_service};

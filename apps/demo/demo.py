@@ -114,7 +114,7 @@ async def fail_without_election(story):
 async def active_active(story):
     async def tell_shares(nodes):
         served = collections.Counter(await story.pause())
-        shares = ", ".join(f"{each} {100 * served[each] // max(served.total(), 1)} %" for each in "abc")
+        shares = ", ".join(f"{each} {100 * served[each] / max(served.total(), 1):.0f} %" for each in "abc")
         leads = ", ".join([f"{each} {(await story.cluster.status(each))['leader_partitions']}" for each in nodes])
         story.say(f"share of the requests: {shares}; partitions led: {leads}")
 

@@ -541,8 +541,9 @@ void cluster_operator::follow_advice() {
       cluster_.reset(name);
   }
   for (const auto& [name, files] : cluster_.damage.files)
-    if (std::ranges::any_of(
-            files, [&](const auto& each) { return refuses_file(cluster_, name, each.path); }))
+    if (std::ranges::any_of(files, [&, &name = name](const auto& each) {
+          return refuses_file(cluster_, name, each.path);
+        }))
       cluster_.reset(name);
   if (!cluster_.may_need_recovery()) return;
   const auto status = cluster_.console().status();

@@ -156,7 +156,8 @@ void excuses::look_for_copies(group_history& group, const replica_states& runnin
     if (group.is_raft) replica.log_ends.emplace_back(now, state.last_index);
     if (const auto time = take_committed(replica.log_ends, state.commit_index))
       replica.awaiting_disks.push_back(*time);
-    if (!group.is_raft && std::ranges::any_of(group.working, [&](const auto& other) {
+    if (!group.is_raft &&
+        std::ranges::any_of(group.working, [&, &name = name, &state = state](const auto& other) {
           return other != name && group.row.involves(node_id_of(other)) &&
                  running.at(other).entries_digest == state.entries_digest;
         }))
@@ -321,7 +322,7 @@ bool excuses::may_have_executed(const std::string& node, const write_span& write
     const auto first = times.lower_bound(write.from);
     // A client that coordinates its writes does not send them to the partition's usual actor.
     return first != times.end() && *first <= write.until &&
-           std::ranges::none_of(groups_, [&](const auto& other) {
+           std::ranges::none_of(groups_, [&, &receiver = receiver](const auto& other) {
              return other.second.key == receiver && other.first != write.group;
            });
   });

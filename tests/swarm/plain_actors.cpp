@@ -72,29 +72,32 @@ void chore_actor::start() {
 }
 
 void chore_actor::on(Chore::Reader chore, responder<Total> caller) {
-  using enum Chore::Act;
   const auto id = chore.getId();
   const auto act = chore.getAct();
   const std::chrono::milliseconds length{chore.getMillis()};
   if (life() != nullptr) ledger_->chores[id].executors.push_back(*index_);
   const auto finish = [this, id, act, caller] {
-    if (act == THROW_IN_HANDLER || act == THROW_IN_TIMER || act == THROW_IN_CALL)
+    if (act == Chore::Act::THROW_IN_HANDLER || act == Chore::Act::THROW_IN_TIMER ||
+        act == Chore::Act::THROW_IN_CALL)
       throw_as_planned();
     record_answer(id);
     caller.reply([&](auto out) { out.setValue(static_cast<std::int64_t>(index_.value_or(0))); });
   };
   switch (act) {
-    case REPLY:
-    case THROW_IN_HANDLER: return finish();
-    case REJECT: record_answer(id); throw rejected{"the chore asks for a rejection", "asked_for"};
-    case DROP_RESPONDER: return record_answer(id);
-    case REPLY_FROM_TIMER:
-    case THROW_IN_TIMER: return after(length, while_alive("a timer", finish));
-    case REPLY_FROM_JOB:
-    case THROW_IN_JOB:
-      return start_job(length, act == THROW_IN_JOB, while_alive("a job's callback", finish));
-    case REPLY_FROM_CALL:
-    case THROW_IN_CALL:
+    case Chore::Act::REPLY:
+    case Chore::Act::THROW_IN_HANDLER: return finish();
+    case Chore::Act::REJECT:
+      record_answer(id);
+      throw rejected{"the chore asks for a rejection", "asked_for"};
+    case Chore::Act::DROP_RESPONDER: return record_answer(id);
+    case Chore::Act::REPLY_FROM_TIMER:
+    case Chore::Act::THROW_IN_TIMER: return after(length, while_alive("a timer", finish));
+    case Chore::Act::REPLY_FROM_JOB:
+    case Chore::Act::THROW_IN_JOB:
+      return start_job(length, act == Chore::Act::THROW_IN_JOB,
+                       while_alive("a job's callback", finish));
+    case Chore::Act::REPLY_FROM_CALL:
+    case Chore::Act::THROW_IN_CALL:
       return call<Idle>(ref<clerk>{node().name},
                         [&](auto idle) { idle.setMillis(chore.getMillis()); })
           .then(while_alive("a call's callback", [finish](const auto&) { finish(); }));

@@ -148,7 +148,7 @@ std::string find_broken_replica(deployment& cluster, bool compares_records) {
   cluster.damage.has_other_metadata_voters = false;
   const auto view = cluster.view();
   for (const auto& [name, placement] : view->placements) {
-    const bool is_upgrading = std::ranges::any_of(view->nodes, [&](const peer& each) {
+    const bool is_upgrading = std::ranges::any_of(view->nodes, [&, &name = name](const peer& each) {
       return each.membership == node_membership::draining &&
              std::ranges::count(each.missing_groups, name) > 0;
     });

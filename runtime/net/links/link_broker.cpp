@@ -55,9 +55,10 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
 link_broker::~link_broker() = default;
 
 caf::behavior link_broker::make_behavior() {
-  // The exit is delayed because CAF leaks a listener that is added and closed in one iteration of
-  // the event loop.
+  // The exit is delayed because CAF leaks a socket that is added and closed in one iteration of the
+  // event loop. For the same reason, the broker adds no connection during the delay.
   set_exit_handler([this](const caf::exit_msg& message) {
+    is_exiting_ = true;
     after(std::chrono::milliseconds{1}, [this, reason = message.reason] { quit(reason); });
   });
   setup_->network->attach(caf::actor_cast<caf::actor>(this));
@@ -120,6 +121,7 @@ void link_broker::notify_monitor(Message message) {
 // -- Connections
 
 void link_broker::on_accepted(connection_handle handle) {
+  if (is_exiting_) return;
   const auto connection = make_connection(static_cast<int>(handle.id()), nullptr);
   if (node_->certificates)
     connection->tls.emplace(node_->certificates->current(),
@@ -557,7 +559,7 @@ void link_broker::dial_after_backoff(link_peer& other) {
 
 void link_broker::on_dial_finished(link_peer& other, dial_outcome& outcome) {
   other.reconnect().end_connect();
-  if (other.connection()) return;
+  if (other.connection() || is_exiting_) return;
   if (!outcome.socket) {
     if (outcome.refused && other.reconnect().on_connection_refused())
       notify_monitor(link_down{other.id(), true});

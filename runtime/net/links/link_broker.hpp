@@ -144,6 +144,7 @@ class link_broker final : public caf::io::broker {
   memory_claim handshake_memory_;  ///< The memory of `unauthenticated_`.
   handshake_budget budget_;
   bool waits_for_budget_ = false;
+  bool is_exiting_ = false;
   std::string plaintext_;  ///< The buffer of decrypt(), which keeps its capacity.
   std::uint64_t last_serial_ = 0;
 };

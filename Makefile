@@ -151,16 +151,18 @@ docs:
 	@cmake/install-packages.sh cmake doxygen
 	@cmake -DOUTPUT=$(BUILD)/reference -P cmake/BuildReference.cmake
 
+# The sanitizer builds use clang, which compiles instrumented code in two thirds of GCC's time.
+configure_sanitized = cmake -S . -B $(BUILD)-$(1) -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo
+
 # The ThreadSanitizer run skips simulations, which are single-threaded. The run also skips cluster tests, because matching
 # the suppressions in tests/tsan.supp stalls an event loop for seconds. A simulation must have the same trace with and without
 # AddressSanitizer, whose allocator returns other addresses.
 sanitize: build
-	@cmake -S . -B $(BUILD)-asan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=address,undefined \
-	  -DUNDERSTUDY_FUZZERS=ON
+	@$(call configure_sanitized,asan) -DUNDERSTUDY_SANITIZE=address,undefined -DUNDERSTUDY_FUZZERS=ON
 	@cmake --build $(BUILD)-asan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-asan --output-on-failure --timeout 3600 -LE net
 	@tests/system/determinism/compare_hashes.sh $(BUILD)/tests/cluster_hashes $(BUILD)-asan/tests/cluster_hashes 20
-	@cmake -S . -B $(BUILD)-tsan -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_SANITIZE=thread
+	@$(call configure_sanitized,tsan) -DUNDERSTUDY_SANITIZE=thread
 	@cmake --build $(BUILD)-tsan -j $(JOBS)
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -LE 'net|cluster|sim'
 	@ctest --test-dir $(BUILD)-tsan --output-on-failure --timeout 3600 -R '^http_threads$$'

@@ -25,6 +25,11 @@ endif()
 
 if(UNDERSTUDY_SANITIZE)
   add_link_options(-fsanitize=${UNDERSTUDY_SANITIZE})
+  # The sources test GCC's macros, which clang 14 lacks.
+  if(UNDERSTUDY_SANITIZE MATCHES "address|thread")
+    string(TOUPPER ${CMAKE_MATCH_0} sanitizer)
+    add_compile_definitions($<$<CXX_COMPILER_ID:Clang>:__SANITIZE_${sanitizer}__>)
+  endif()
 endif()
 
 # Sanitizers cause false warnings, so warnings are never errors in a sanitizer build.
@@ -67,7 +72,7 @@ set(UNDERSTUDY_GROUP_SIZE 30 CACHE STRING "The most source files that are compil
 
 # Precompiled headers save a further fifth of GCC's time. They contain only third-party headers, so they are built once.
 # understudy_precompile(name headers...) creates the target NAME, and understudy_use_precompiled(target name) uses it.
-if(UNDERSTUDY_GROUPS AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+if(UNDERSTUDY_GROUPS AND (CMAKE_CXX_COMPILER_ID STREQUAL GNU OR UNDERSTUDY_SANITIZE))
   set(precompiles_headers ON)
 endif()
 set(common_headers <capnp/generated-header-support.h> <capnp/message.h> <capnp/schema.h> <capnp/serialize.h> <algorithm>
@@ -81,6 +86,7 @@ function(understudy_precompile name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cpp)
   understudy_compile_options(${name})
   target_precompile_headers(${name} PRIVATE ${ARGN})
+  target_compile_options(${name} PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")  # For ccache.
   # UNDERSTUDY_WERROR must not cause a new precompiled header, which would invalidate every object in ccache.
   set_property(TARGET ${name} PROPERTY CXX_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
 endfunction()
@@ -90,7 +96,7 @@ function(understudy_use_precompiled target name)
   if(precompiles_headers)
     target_precompile_headers(${target} REUSE_FROM ${name})
     # With other flags than those of the precompiled header, GCC parses the headers as usual. ccache needs the last flag.
-    target_compile_options(${target} PRIVATE -Wno-error=invalid-pch -fpch-preprocess)
+    target_compile_options(${target} PRIVATE -Wno-error=invalid-pch $<$<CXX_COMPILER_ID:GNU>:-fpch-preprocess>)
   endif()
 endfunction()
 

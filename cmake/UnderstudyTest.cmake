@@ -5,9 +5,9 @@ target_link_libraries(us_precompiled_for_tests PRIVATE GTest::gmock)
 # With these options, tests compile in little more than half the time. They run about as fast, because most of the
 # work happens in the libraries. A failed assertion names its line anyway, but a sanitizer needs the debug information.
 if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
-  set(test_compile_options -Og)
-  if(NOT UNDERSTUDY_SANITIZE)
-    list(APPEND test_compile_options -g0)
+  set(test_compile_options -Og -g0)
+  if(UNDERSTUDY_SANITIZE)
+    set(test_compile_options -O0)  # For clang, -Og is the same as -O1.
   endif()
 endif()
 target_compile_options(us_precompiled_for_tests PRIVATE ${test_compile_options})
@@ -46,6 +46,13 @@ function(understudy_test name)
   understudy_executable(${name} ${allocator} PRECOMPILED us_precompiled_for_tests
                         SOURCES ${sources} ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL GTest::gmock GTest::gtest_main)
   target_compile_options(${name} PRIVATE ${test_compile_options})
+  # The linker keeps the first copy of each inline function. With the test's unoptimized copies, a simulation would take
+  # twice as long, so the libraries come first.
+  if(UNDERSTUDY_SANITIZE AND "understudy::testkit" IN_LIST arg_LINK)
+    foreach(library core runtime simulator crdt actors)
+      target_link_options(${name} PRIVATE LINKER:--whole-archive,$<TARGET_FILE:us_${library}>,--no-whole-archive)
+    endforeach()
+  endif()
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
   understudy_uses_programs(${name} ${arg_PROGRAMS})
   understudy_test_run(${name} LABEL ${arg_LABEL} COST ${arg_COST} PROCESSORS ${arg_PROCESSORS} COMMAND ${name})

@@ -5,7 +5,7 @@ add_library(failing_files MODULE failing_files.cpp)
 target_link_libraries(failing_files PRIVATE ${CMAKE_DL_LIBS})
 understudy_warnings(wrong_clock)
 understudy_warnings(failing_files)
-set_target_properties(wrong_clock failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+set_target_properties(wrong_clock failing_files PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests LINK_OPTIONS "")
 
 # Small services with record-level handlers, which many tests run.
 foreach(name record_counter record_tags)

@@ -104,6 +104,8 @@ struct group {
   std::string pending_checks;
   /// If true, the node's status says why the node could not take over.
   bool reports_obstacles = false;
+  /// True if the process runs only this group, as `guard` does, so that an exit ends no service.
+  bool is_standalone = false;
   /// The display name of a component outside the group that selects the active node, such as "the
   /// leader of kv". The component sends selection_changed to the role supervisor, and this node
   /// tries to become active only while selected. If the name is empty, the group elects the active

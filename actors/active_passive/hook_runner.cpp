@@ -243,6 +243,7 @@ constexpr int heartbeats_per_disk_probe = 50;
 group with_hook_runner(group settings, const hooks_and_checks& guard, const caf::actor& runner) {
   settings.listener = runner;
   settings.reports_obstacles = true;
+  settings.is_standalone = true;
   settings.timing.disk_probe_interval = settings.timing.heartbeat * heartbeats_per_disk_probe;
   if (!guard.hooks.empty()) settings.timing.hook_timeout = guard.hook_timeout;
   if (!guard.checks.empty()) settings.pending_checks = "the checks have no result yet";

@@ -87,10 +87,7 @@ result<lease_record> load_lease_record(disk& from, const std::string& directory)
   // A torn first write, which goes to slot 1, is harmless. Slot 0 is written only after the first
   // write has completed.
   if (newest.sequence == 0 && !is_blank(slots[0]))
-    return failure{errc::corrupted,
-                   lease_file_path(directory) +
-                       " is corrupted: the node's last lease grant is unknown. Stop "
-                       "the whole group, wait for one lease duration, and remove the file"};
+    return failure{errc::corrupted, lease_file_path(directory) + " is corrupted"};
   return newest;
 }
 

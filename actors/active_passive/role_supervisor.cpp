@@ -37,8 +37,10 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
     : basic_role_supervisor(config, std::move(node), {"group", group->name}, role::passive),
       group_(std::move(group)),
       report_(shared_node(), group_) {
-  // No role runs while the lease file is loading. In that case on_lease_file_loaded() quits.
-  set_stop_handler([this] { update_conditions([](node_conditions& c) { c.stopping = true; }); });
+  set_stop_handler([this] {
+    if (!granter_) return quit();  // No role runs before the lease file is loaded.
+    update_conditions([](node_conditions& c) { c.stopping = true; });
+  });
 }
 
 void role_supervisor::on_exit() {
@@ -65,7 +67,10 @@ caf::behavior role_supervisor::make_behavior() {
     group_->vip->watch(handle(), [this](const vip_event& event) { on_address_event(event); });
     if (!group_->vip->is_link_up()) conditions_.link_error = "the network link is down";
   }
+  if (group_->node_table) check_node_liveness();
   load_lease_file();
+  if (group_->reports_obstacles)
+    after(group_->timing.write_time_max, [this] { on_lease_file_timeout(); });
   post(node().registry->find(partition_manager_key()), watch_view{handle()});
   auto table = granter_handlers();
   table.add(on_frame<message::FailoverHeartbeat>([this](const frame& f, const understudy::sender&) {
@@ -95,8 +100,16 @@ caf::behavior role_supervisor::make_behavior() {
        },
        [this](const obstacle_changed& update) { report_.set_obstacle(update.current); },
        [this](const maintenance_changed& update) {
-         if (granter_) granter_->set_maintenance(update.enabled);
+         if (granter_)
+           granter_->set_maintenance(update.enabled);
+         else
+           pending_maintenance_ = update.enabled;
          update_conditions([&](node_conditions& c) { c.maintenance = update.enabled; });
+       },
+       [this](const takeover_command& command) {
+         // A queued permission to skip the fence would take effect after the operator has left.
+         if (!granter_) return log_event("refuses to take over: its lease file is not loaded");
+         forward(local_message{command});
        },
        [this](const selection_changed& update) {
          if (update.current != conditions_.selection)
@@ -166,19 +179,19 @@ void role_supervisor::load_lease_file() {
         return load_lease_record(*disk, directory);
       },
       [this](const result<lease_record>& record) {
+        has_disk_responded_ = true;
         if (!granter_) on_lease_file_loaded(record);
       });
-  if (!group_->reports_obstacles) return;
-  after(group_->timing.write_time_max, [this] {
-    if (granter_) return;
-    constexpr auto error = "the disk does not respond";
-    if (group_->safety == safety::lease) return report_.set_disk_error(error);
-    on_lease_file_loaded(failure{errc::io_failed, error});
-  });
+}
+
+void role_supervisor::on_lease_file_timeout() {
+  if (has_disk_responded_) return;
+  constexpr auto error = "the disk does not respond";
+  if (group_->safety == safety::lease) return report_.set_disk_error(error);
+  on_lease_file_loaded(failure{errc::io_failed, error});
 }
 
 void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
-  if (conditions_.stopping) return quit();
   const bool is_corrupted = !record && record.error().code == errc::corrupted;
   // Without a lease, the file holds no promise, and the group needs an active node.
   if (!record && group_->safety == safety::heartbeat &&
@@ -192,9 +205,10 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
     log_event("asks the other granters for the last grant, because its lease file is corrupted");
     return on_lease_file_loaded(lease_record{});
   }
-  // A singleton waits for the repair, because a failure would escalate and end the node's services.
-  if (is_corrupted && !group_->reports_obstacles) {
-    report_.set_disk_error(record.error().text);
+  if (is_corrupted) {
+    report_.set_corruption(record.error().text);
+    if (group_->is_standalone) return fail(record.error().text);
+    // Wait for the operator, because a failure would escalate and end the node's services.
     return after(group_->timing.lease, [this] { load_lease_file(); });
   }
   if (!record) {
@@ -204,8 +218,8 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
   granter_.emplace(*this, group_, *record, [this] { follow_granter(); });
   follow_view();
   if (group_->timing.disk_probe_interval > duration{0}) probe_disk();
-  if (group_->node_table) check_node_liveness();
-  conditions_.maintenance = (*record).maintenance;
+  conditions_.maintenance = pending_maintenance_.value_or((*record).maintenance);
+  granter_->set_maintenance(conditions_.maintenance);
   auto view = std::make_unique<group_tracker>();
   view->highest_epoch = (*record).grant.epoch;
   view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
@@ -335,7 +349,7 @@ obstacle role_supervisor::current_obstacle() const {
 
 void role_supervisor::send_status(const understudy::sender& from) {
   // A node that is not a granter hears only the active node, and so misses that node's step down.
-  if (granter_ && (group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
+  if ((!granter_ || group_->reports_obstacles || !granter_->granters().involves(node().id)) &&
       now() > active_silent_at_)
     active_node_ = {};
   (void)send_frame<message::ServiceStatus>(

@@ -51,6 +51,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void follow_view();
   void sync_granter(std::uint64_t generation);
   void load_lease_file();
+  void on_lease_file_timeout();
   void probe_disk();
   void follow_granter();
   void on_lease_file_loaded(const result<lease_record>& record);
@@ -79,6 +80,8 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   std::string transition_reason_;
   obstacle_kind ineligible_cause_ = obstacle_kind::none;  ///< As last sent to the listener.
   standby_report report_;
+  std::optional<bool> pending_maintenance_;  ///< A mode that was set before the file was loaded.
+  bool has_disk_responded_ = false;  ///< True once the first read of the lease file has ended.
   std::map<node_id, node_status> nodes_;
   std::map<node_id, duration> peer_timeouts_;  ///< The heartbeat timeout of each of `nodes_`.
 };

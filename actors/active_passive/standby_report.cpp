@@ -70,7 +70,7 @@ void standby_report::set_disk_error(const std::string& error) {
   const bool was_failing = !std::exchange(disk_error_, error).empty();
   update_metrics();
   if (error.empty()) {
-    log_event(node_->name + " can write the lease file again");
+    log_event(node_->name + " can use the lease file again");
     return node_->notices->replace(disk_notice_source(*group_), {});
   }
   if (!was_failing) log_event(node_->name + " cannot write the lease file: " + error);
@@ -79,6 +79,14 @@ void standby_report::set_disk_error(const std::string& error) {
                                                         : finding_code::lease_file_failing;
   node_->notices->replace(disk_notice_source(*group_),
                           {{code, {node_->name}, {group_->name, error}}});
+}
+
+void standby_report::set_corruption(const std::string& error) {
+  if (std::exchange(disk_error_, error) == error) return;
+  update_metrics();
+  const finding notice{finding_code::lease_file_corrupted, {node_->name}, {group_->name, error}};
+  log_event(notice.reason + "; " + notice.next_step);
+  node_->notices->replace(disk_notice_source(*group_), {notice});
 }
 
 void standby_report::compare_timing(node_id peer, const peer_timing& advertised) {

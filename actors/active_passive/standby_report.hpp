@@ -19,6 +19,8 @@ class standby_report {
   void set_obstacle(const obstacle& current);
   /// Records why the lease file cannot be written. An empty `error` means that the disk works.
   void set_disk_error(const std::string& error);
+  /// Records that the lease file is corrupted, until the next call of set_disk_error().
+  void set_corruption(const std::string& error);
   /// Reports if the timing or the safety that `peer` advertises differs from this node's.
   void compare_timing(node_id peer, const peer_timing& advertised);
   /// Removes the notices, and releases the node. No other function may be called afterwards.
@@ -32,7 +34,7 @@ class standby_report {
 
   node_ptr node_;
   group_ptr group_;
-  role role_ = role::passive;
+  role role_ = role::ineligible;  ///< Until the first role starts, the node cannot take over.
   obstacle obstacle_;
   std::string disk_error_;
   std::map<node_id, std::string_view> differing_keys_;  ///< Empty for a peer that agrees.

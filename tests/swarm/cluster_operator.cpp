@@ -50,7 +50,7 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
     return blames(node.exit_message());
   if (const auto context = cluster.world().node(name).context())
     for (const auto& each : context->notices->all({}))
-      if (each.code == finding_code::lease_file_failing && blames(each.values.at(1))) return true;
+      if (each.code == finding_code::lease_file_corrupted && blames(each.values.at(1))) return true;
   int restarts = 0;
   const auto& entries = cluster.world().timeline().entries();
   for (auto each = entries.rbegin(); each != entries.rend(); ++each) {

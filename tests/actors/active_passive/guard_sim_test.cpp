@@ -1,6 +1,7 @@
 // Tests `guard` in the simulator: starts behind late links, fencing, bad disks, hooks, and what the
 // status says about them. sim_guard.hpp lists the checks that run in every test.
 #include "tests/actors/active_passive/sim_guard.hpp"
+#include "tests/support/corrupt_file.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -225,6 +226,75 @@ TEST(GuardDisk, UnreadableLeaseFileDoesNotMatterWithoutALease) {
   group.sim().run_for(1s);
   group.power_off("a");
   EXPECT_TRUE(group.serves("b", 1s));
+}
+
+TEST(GuardDisk, CorruptedLeaseFileIsRefusedWithTheRemedy) {
+  sim_guard group{with_witness()};
+  ASSERT_TRUE(group.serves("a"));
+  group.power_off("c");
+  ASSERT_TRUE(corrupt_file(group.sim().node("c").disk(), "vip/promise"));
+  group.boot("c");
+  EXPECT_THAT([&] { group.sim().run_for(1s); },
+              testing::ThrowsMessage<std::exception>(HasSubstr("supervisor of c has crashed")));
+  EXPECT_GT(group.sim().timeline().count("vip/promise is corrupted; stop all nodes of vip"), 0u);
+}
+
+/// Node a is active. Node b has restarted, and waits for its lease file, because its disk hangs.
+class GuardWithHungDisk : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(group.serves("a"));
+    group.power_off("b");
+    group.sim().node("b").disk().hang();
+    group.boot("b");
+    group.sim().run_for(active_passive::group_timing{}.write_time_max + 1s);
+  }
+  void heal_disk() {
+    group.sim().run_for(1s);
+    group.sim().node("b").disk().heal();
+    group.sim().run_for(1s);
+  }
+  auto ready_standbys() { return group.metric(R"(understudy_vip_standby_ready{group="vip"})"); }
+
+  sim_guard group{with_witness(true)};
+};
+
+TEST_F(GuardWithHungDisk, IsNoStandby) {
+  EXPECT_EQ(ready_standbys(), 0);
+  heal_disk();
+  EXPECT_EQ(ready_standbys(), 1);
+}
+
+TEST_F(GuardWithHungDisk, DoesNotKeepAPermissionToSkipTheFence) {
+  group.overrule("b", true);
+  heal_disk();
+  EXPECT_EQ(group.sim().timeline().count("an operator allows b"), 0u);
+  EXPECT_EQ(group.sim().timeline().count("b refuses to take over"), 1u);
+}
+
+TEST_F(GuardWithHungDisk, StoresTheMaintenanceModeLater) {
+  group["b"].current.had_fault = true;  // The maintenance mode runs the hook `fault`.
+  group.send("b", active_passive::maintenance_changed{true});
+  heal_disk();
+  EXPECT_EQ(ready_standbys(), 0);
+  group.power_off("b");
+  group.boot("b");
+  group["b"].current.had_fault = true;
+  group.sim().run_for(1s);
+  EXPECT_EQ(ready_standbys(), 0);
+}
+
+TEST_F(GuardWithHungDisk, NoticesThatTheOtherNodesAreDown) {
+  group.power_off("a");
+  group.power_off("c");
+  group.sim().run_for(3s);
+  EXPECT_THAT(group.status().text(), testing::Not(HasSubstr("send heartbeats")));
+}
+
+TEST_F(GuardWithHungDisk, StopsAtOnce) {
+  auto& node = group.sim().node("b");
+  node.request_stop();
+  EXPECT_TRUE(group.sim().run_until([&] { return !node.running(); }, 1s));
 }
 
 TEST(GuardDisk, HungDiskDoesNotPreventAStartWithoutALease) {

@@ -144,6 +144,12 @@ class guard_trial {
   void change_disk(const std::string& node) {
     set_disk(node, static_cast<disk_fault>(random().between(0, 3)));
   }
+  void reboot_with_hung_disk(const std::string& node) {
+    group_.power_off(node);
+    sim().node(node).disk().hang();
+    boot(node);
+    sim().after(some_time(), [this, node] { sim().node(node).disk().unhang(); });
+  }
   void change_check(const std::string& node) {
     group_[node].check = random().bernoulli(0.4) ? conduct::works : some_conduct();
   }
@@ -175,7 +181,8 @@ class guard_trial {
           &guard_trial::isolate, &guard_trial::cut, &guard_trial::disturb_network,
           &guard_trial::pull_cable, &guard_trial::change_disk, &guard_trial::change_check,
           &guard_trial::change_hook, &guard_trial::change_fence, &guard_trial::hand_over,
-          &guard_trial::overrule, &guard_trial::change_heartbeat})
+          &guard_trial::overrule, &guard_trial::change_heartbeat,
+          &guard_trial::reboot_with_hung_disk})
       if (random().bernoulli(0.5)) kinds.push_back(each);
     for (const auto& node : nodes()) {
       group_[node].hook_time_max = any_of<duration>({5ms, 100ms, 900ms});
@@ -223,6 +230,7 @@ class guard_trial {
     sim().network().set_reordering(0);
     for (const auto& node : nodes()) {
       set_link(node, true);
+      sim().node(node).disk().unhang();
       group_[node].hooks[hook_kind::fence] = conduct::works;
     }
     // A slow write that is in progress hides a later fault of the disk until it times out.

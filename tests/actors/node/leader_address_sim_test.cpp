@@ -4,6 +4,7 @@
 #include "actors/client/service_client.hpp"
 #include "runtime/simulation/gtest.hpp"
 #include "tests/actors/node/vip_cluster.hpp"
+#include "tests/support/corrupt_file.hpp"
 #include "tests/support/soak.hpp"
 
 #include <caf/send.hpp>
@@ -94,6 +95,36 @@ TEST_P(LeaderAddress, IsNotHeldWithoutLeader) {
       cluster.nodes().advance_until([&] { return cluster.tracker().holders().empty(); }, 10s));
   cluster.nodes().advance(3s);
   EXPECT_TRUE(cluster.tracker().holders().empty());
+}
+
+constexpr auto address_lease_file = "counter-address/promise";
+
+void restart_with_corrupted_lease_file(vip_cluster& cluster, const std::string& name) {
+  auto& node = cluster.nodes().node(name);
+  node.crash();
+  ASSERT_TRUE(corrupt_file(node.disk(), address_lease_file));
+  node.start();
+}
+
+TEST_P(LeaderAddress, MovesAlthoughASurvivorHadACorruptedLeaseFile) {
+  vip_cluster cluster{{.seed = test_seed()}, GetParam()};
+  ASSERT_TRUE(cluster.settles());
+  ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, other_than(cluster.leader())));
+  cluster.nodes().advance(5s);
+  cluster.nodes().node(cluster.leader()).crash();
+  EXPECT_TRUE(cluster.settles());
+}
+
+TEST(LeaderAddressLease, ServiceRunsWhileTheOnlyLeaseFileIsCorrupted) {
+  vip_cluster cluster{{.nodes = 1, .seed = test_seed()}};
+  ASSERT_TRUE(cluster.settles());
+  ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, "a"));
+  cluster.nodes().advance(5s);
+  EXPECT_FALSE(cluster.nodes().advance_until([&] { return cluster.leader().empty(); }, 60s));
+  EXPECT_EQ(cluster.holder(), "");
+  EXPECT_EQ(cluster.log_count("promise is corrupted"), 1u);
+  ASSERT_TRUE(remove_file(cluster.nodes().node("a").disk(), address_lease_file));
+  EXPECT_TRUE(cluster.settles());
 }
 
 // Only the replica actor crashes and restarts. The node keeps running.

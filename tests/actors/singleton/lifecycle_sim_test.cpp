@@ -2,7 +2,7 @@
 #include <understudy/testing.hpp>
 
 #include "runtime/cluster/view_codec.hpp"
-#include "runtime/simulation/ports/sim_disk.hpp"
+#include "tests/support/corrupt_file.hpp"
 #include "tests/support/simulated_console.hpp"
 
 #include <gmock/gmock.h>
@@ -73,18 +73,11 @@ TEST(FailingSingleton, IsBackSoonAfterManyBadRequests) {
 
 constexpr auto lease_file = "singleton-importer/promise";
 
-auto disk_of(importer_cluster& cluster, const std::string& node) {
-  return sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.world().node(node).disk()));
-}
-
 void restart_with_corrupted_lease_file(importer_cluster& cluster, const std::string& node) {
   ASSERT_TRUE(cluster.runs_within(5s));
   cluster.advance(3s);
   cluster.node(node).crash();
-  const auto disk = disk_of(cluster, node);
-  auto file = disk->open(lease_file, open_mode::read_write);
-  ASSERT_TRUE(file) << file.error().text;
-  ASSERT_TRUE((*file)->write_at(0, std::vector(1024, std::byte{0xa5})));
+  ASSERT_TRUE(test::corrupt_file(cluster.world().node(node).disk(), lease_file));
   cluster.node(node).start();
 }
 
@@ -93,7 +86,8 @@ TEST(SingletonGranter, ReportsACorruptedLeaseFileThatNoOtherGranterCanReplace) {
   ASSERT_NO_FATAL_FAILURE(restart_with_corrupted_lease_file(cluster, "a"));
   EXPECT_FALSE(cluster.runs_within(60s));
   EXPECT_THAT(cluster.status(), HasSubstr("promise is corrupted"));
-  ASSERT_TRUE(disk_of(cluster, "a")->remove(lease_file));
+  EXPECT_THAT(cluster.status(), HasSubstr("remove the file from the data directory of a"));
+  ASSERT_TRUE(test::remove_file(cluster.world().node("a").disk(), lease_file));
   EXPECT_TRUE(cluster.runs_within(5s));
   EXPECT_THAT(cluster.status(), testing::StartsWith("healthy"));
 }

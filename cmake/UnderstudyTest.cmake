@@ -63,11 +63,18 @@ endfunction()
 #   COST        The approximate running time of a long test, which ctest then starts early.
 #   PROCESSORS  The number of ctest's parallel jobs that the test occupies. `make test` runs two more jobs than there are
 #               cores, so give 2 to a test that keeps several cores busy or that watches short timeouts. Needs COST.
-#   SOAK        Skips the test except in `make soak`. `program` must then be a path.
+#   SOAK        Skips the test except in `make soak`.
 function(understudy_test_run name)
   cmake_parse_arguments(arg "SOAK" "LABEL;COST;PROCESSORS;ENVIRONMENT" "COMMAND" ${ARGN})
   set(environment ASAN_OPTIONS=quarantine_size_mb=16 TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.supp
       UNDERSTUDY_SOURCE_DIR=${PROJECT_SOURCE_DIR} ${arg_ENVIRONMENT})
+  list(GET arg_COMMAND 0 program)
+  if(TARGET ${program})  # add_test() would not resolve the name behind a script.
+    list(TRANSFORM arg_COMMAND REPLACE ".+" "$<TARGET_FILE:${program}>" AT 0)
+  endif()
+  if(UNDERSTUDY_SANITIZE)
+    list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/fail_on_sanitizer_reports.sh)
+  endif()
   if(arg_SOAK)
     list(PREPEND arg_COMMAND ${PROJECT_SOURCE_DIR}/tests/support/only_in_soak.sh)
   endif()

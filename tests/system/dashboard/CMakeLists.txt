@@ -1,7 +1,7 @@
 # The browser tests of the dashboard. The unit tests are in tests/actors/status.
 function(dashboard_test name script)
-  add_test(NAME dashboard_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
-  set_tests_properties(dashboard_${name} PROPERTIES LABELS cluster TIMEOUT 600)
+  understudy_test_run(dashboard_${name} LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+  set_tests_properties(dashboard_${name} PROPERTIES TIMEOUT 600)
 endfunction()
 
 foreach(pattern leader-follower leader-leader leaderless)

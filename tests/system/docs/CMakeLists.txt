@@ -26,9 +26,9 @@ foreach(page README start/first-service start/lab write/actors write/testing pat
     set(file README.md)
   endif()
   get_filename_component(name ${page} NAME)
-  add_test(NAME docs_${name}_test
-           COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
-  set_tests_properties(docs_${name}_test PROPERTIES LABELS cluster TIMEOUT ${page_timeout} SKIP_RETURN_CODE 77)
+  understudy_test_run(docs_${name}_test LABEL cluster
+                      COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/page_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR} ${file})
+  set_tests_properties(docs_${name}_test PROPERTIES TIMEOUT ${page_timeout} SKIP_RETURN_CODE 77)
 endforeach()
 # The page's lease lasts 60 ms, so the load of other tests would cause a failover.
 set_tests_properties(docs_active-passive_test PROPERTIES RUN_SERIAL ON)

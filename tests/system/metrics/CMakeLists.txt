@@ -3,7 +3,7 @@ add_test(NAME alert_rules_check COMMAND promtool check rules --lint-fatal ${rule
 add_test(NAME alert_rules_test COMMAND promtool test rules ${rules}/alerts_test.yml)
 set_tests_properties(alert_rules_check alert_rules_test PROPERTIES LABELS unit)
 
-add_test(NAME live_metrics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/live_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction>
-                                   $<TARGET_FILE:guard> $<TARGET_FILE:router_echo> $<TARGET_FILE:singleton_desk>
-                                   $<TARGET_FILE:balance>)
-set_tests_properties(live_metrics PROPERTIES LABELS cluster TIMEOUT 600)
+understudy_test_run(live_metrics LABEL cluster
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/live_test.py $<TARGET_FILE:kv> $<TARGET_FILE:auction> $<TARGET_FILE:guard>
+                            $<TARGET_FILE:router_echo> $<TARGET_FILE:singleton_desk> $<TARGET_FILE:balance>)
+set_tests_properties(live_metrics PROPERTIES TIMEOUT 600)

@@ -17,6 +17,6 @@ if [ "$write" = --write ]; then
   cat "$folder/page" >"$page"
 elif ! diff -u "$page" "$folder/page"; then
   echo "The table in $page differs from the lab's output. If the change is intended, run: $0 build/bin/lab $page --write"
-  echo "Then take the README's picture again: tests/system/dashboard/pictures.py build/bin docs/images lab"
+  echo "Then take the page's picture again: tests/system/dashboard/pictures.py build/bin docs/images lab"
   exit 1
 fi

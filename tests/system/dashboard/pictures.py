@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes the pictures of the README: the dashboard during a failover of kv under load, and the report of `lab compare`.
+"""Takes the pictures of the docs: the dashboard during a failover of kv under load, and the report of `lab compare`.
 
 Usage: pictures.py BIN_DIRECTORY docs/images [dashboard] [lab]
 Needs pngquant, which reduces the colours. The pictures in the repository use the font of Debian's fonts-inter.

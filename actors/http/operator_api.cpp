@@ -19,9 +19,13 @@ namespace understudy {
 
 namespace {
 
+using namespace std::chrono_literals;
 using entities::hosted_service;
 using message::OperatorRequest;
 using operator_filler = std::function<void(OperatorRequest::Builder)>;
+
+constexpr auto overload_backoff_min = 25ms;
+constexpr auto overload_backoff_max = 1s;
 
 /// Makes the response 404. Any other `rejected` makes it 400.
 struct unknown_name : rejected {
@@ -92,26 +96,35 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
         (std::from_chars(cursor.data(), cursor.data() + dash, place).ptr != cursor.data() + dash ||
          dash == 0 || dash == cursor.size() || place >= places_.size() || inner.hadErrors))
       throw rejected{"cursor: must be the cursor of the previous page"};
-    deadline_ = node_->ports.clock->now() + std::chrono::milliseconds{60};
+    deadline_ = node_->ports.clock->now() + 60ms;
     continue_page(place, {inner.begin(), inner.end()}, limit);
   }
 
  private:
   /// A busy node may reject the tail of a burst to many partitions, and would do the same if the
-  /// operator repeated the request. The rejected partitions are therefore asked again, for as long
-  /// as each burst brings further replies.
+  /// operator repeated the request. The rejected partitions are therefore asked again.
   void ask_each(const std::vector<std::size_t>& selected) {
     waiting_ = selected.size();
     failure_.clear();
     for (const auto i : selected)
       submit(i, {}, 0, [this, i, count = selected.size()](const call_outcome& result) {
         if (result.kind != outcome_kind::done) record_failure(i, result);
-        if (--waiting_ > 0) return;
-        const bool retries = !overloaded_.empty() && overloaded_.size() < count &&
-                             overloaded_.size() + replies_.size() == places_.size() &&
-                             node_->ports.clock->now() < deadline_;
-        retries ? ask_each(std::exchange(overloaded_, {})) : conclude();
+        if (--waiting_ == 0) on_burst_ended(count);
       });
+  }
+
+  /// Backs off if all `count` partitions of the burst were overloaded, so that the queues can
+  /// drain.
+  void on_burst_ended(std::size_t count) {
+    const auto pause = overloaded_.size() < count ? 0ms : std::exchange(backoff_, backoff_ * 2);
+    auto& clock = *node_->ports.clock;
+    if (overloaded_.empty() || overloaded_.size() + replies_.size() < places_.size() ||
+        pause > overload_backoff_max || clock.now() + pause >= deadline_)
+      return conclude();
+    const auto* service = places_[overloaded_.front()].first;
+    clock.after(
+        pause, node_->registry->find(gateway_key(service->name())),
+        task{[this, self = shared_from_this()] { ask_each(std::exchange(overloaded_, {})); }});
   }
 
   void record_failure(std::size_t place, const call_outcome& result) {
@@ -193,6 +206,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
   std::string failure_;                  ///< Describes the first partition that has failed.
   std::string refusal_;                  ///< Set if a partition has found the request invalid.
+  std::chrono::milliseconds backoff_ = overload_backoff_min;
   time_point deadline_;
 };
 

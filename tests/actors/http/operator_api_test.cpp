@@ -12,6 +12,8 @@ namespace understudy::test {
 namespace {
 
 constexpr std::uint32_t partition_count = 10;
+constexpr unsigned attempts_max =
+    8;  // The first burst, its rest, and one after each of six pauses.
 
 struct item : entity<Everything> {
   using requests = list<Everything>;
@@ -39,8 +41,9 @@ struct OperatorApi : AdminApi {
                                .reply = entities::serialize<message::OperatorReply>([](auto) {})});
       }
     };
+    const auto run = [](const task& work) { work(); };
     // CAF 0.17 binds a null reference if a function-based actor has no arguments.
-    actors.push_back(system.spawn([reply](int) { return caf::behavior{reply}; }, 0));
+    actors.push_back(system.spawn([reply, run](int) { return caf::behavior{reply, run}; }, 0));
     node->registry->add(gateway_key("shop"), actors.back());
   }
   http_response park() { return send_request({"POST", "/api/v1/pending/shop/item/park", ""}); }
@@ -55,16 +58,22 @@ TEST_F(OperatorApi, AsksOnlyTheOverloadedPartitionsAgain) {
   for (std::uint32_t i = 0; i < partition_count; ++i) EXPECT_EQ(attempts[i], i / 4 + 1) << i;
 }
 
-TEST_F(OperatorApi, StopsAskingOnceNoFurtherPartitionConfirms) {
+TEST_F(OperatorApi, OutlastsAnOverloadThatRejectsWholeBursts) {
+  overload([](std::uint32_t partition) { return partition < 7 ? 0 : 3; });
+  const auto response = park();
+  EXPECT_EQ(response.status, 200) << response.body;
+}
+
+TEST_F(OperatorApi, ReportsALastingOverload) {
   overload([](std::uint32_t partition) { return partition < 7 ? 0 : 100; });
   EXPECT_THAT(park().body, HasSubstr("7 of 10 partitions have confirmed the request; repeat it to "
                                      "complete it (shop/7: busy)"));
-  EXPECT_EQ(attempts[7], 2u);
+  EXPECT_EQ(attempts[7], attempts_max);
 }
 
 // A receiver that a release has removed may have work in the partition that has not replied.
 TEST_F(OperatorApi, DeniesAReceiverOnlyIfAllPartitionsHaveReplied) {
-  overload([](std::uint32_t partition) { return partition == 7 ? 2 : 0; });
+  overload([](std::uint32_t partition) { return partition == 7 ? attempts_max : 0; });
   const auto park_removed = [this] {
     return send_request({"POST", "/api/v1/pending/shop/removed/park", ""});
   };

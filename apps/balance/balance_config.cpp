@@ -150,22 +150,45 @@ understudy::dns::backend read_backend(const understudy::toml_reader& from,
   return b;
 }
 
-void read_backends(const understudy::toml_reader& file, config& out) {
+void read_backends(const understudy::toml_reader& file, const understudy::cluster_config& cluster,
+                   config& out) {
   understudy::check_config fallback;
-  if (auto from = file.table("check")) fallback = understudy::read_check(*from, fallback);
+  if (auto from = file.table("check")) fallback = understudy::read_check(*from, fallback, cluster);
   backend_validator validator{out.zone};
   for (const auto& from : file.elements_of("backend")) {
     auto b = read_backend(from, out.zone);
     validator.add(from, b);
     auto check = fallback;
     check.probe.address = {b.address, b.port};
-    if (auto check_table = from.table("check")) check = understudy::read_check(*check_table, check);
+    if (auto check_table = from.table("check"))
+      check = understudy::read_check(*check_table, check, cluster);
     out.checks.push_back({b.name, check});
     out.zone.backends.push_back(std::move(b));
     if (out.checks.size() > backends_max)
       from.fail("name", "more than " + std::to_string(backends_max) + " backends");
   }
   if (out.checks.empty()) file.fail("backend", "missing; add a table [[backend]] for each server");
+}
+
+/// Gives each check the command that the node's own file has for its backend, or else in [check].
+/// The cluster's settings say which backends get a command check, but never which program runs.
+void read_own_commands(const understudy::cluster_config& cluster, config& out) try {
+  using command = std::vector<std::string>;
+  const auto command_in = [](const understudy::toml_reader& parent, const command& fallback) {
+    const auto check = parent.table("check");
+    return check ? check->strings_or("command", fallback) : fallback;
+  };
+  const auto table = toml::parse(cluster.file_settings);
+  const understudy::toml_reader file{table, "", cluster.file};
+  const auto fallback = command_in(file, {});
+  std::map<std::string, command> listed;
+  for (const auto& backend : file.elements_of("backend"))
+    listed[backend.string_or("name", "")] = command_in(backend, fallback);
+  for (auto& [name, check] : out.checks)
+    if (check.probe.kind == understudy::probe_kind::command)
+      check.probe.command = listed.contains(name) ? listed[name] : fallback;
+} catch (const understudy::config_error&) {
+  // An invalid file does not keep a member from starting. Its command checks fail instead.
 }
 
 }  // namespace
@@ -178,7 +201,8 @@ config read_config(const understudy::toml_reader& file, const understudy::cluste
   config result;
   read_zone(file, result.zone);
   read_name_servers(file, cluster, result);
-  read_backends(file, result);
+  read_backends(file, cluster, result);
+  if (cluster.is_received) read_own_commands(cluster, result);
   if (auto limits = file.table("limits")) {
     limits->allow_only({"responses_per_second", "tcp_connections_max"});
     result.responses_per_second = static_cast<std::uint32_t>(

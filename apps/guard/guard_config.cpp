@@ -80,7 +80,8 @@ void read_servers(const toml_reader& file, config& out) {
       fallback.probe.address =
           understudy::read_endpoint(from.location("address"), from.string("address"));
     const auto check_table = from.table("check");
-    const auto check = check_table ? understudy::read_check(*check_table, fallback) : fallback;
+    const auto check =
+        check_table ? understudy::read_check(*check_table, fallback, out.cluster) : fallback;
     if (check.probe.kind != understudy::probe_kind::command && !from.has("address"))
       from.fail("address", "missing; the health check needs an address to probe");
     out.checks.push_back({name, check});

@@ -122,6 +122,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     if (const auto known = check_has_services(table, schema); !known) return known.error();
     auto any_table = schema;  // Another version of the program may have further tables.
     for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
+    any_table.read_tables = nullptr;  // Called below, once `file_settings` are the node's own.
     keep_only_tables(table, "service", schema.services);
     keep_only_tables(table, "singleton", schema.singletons);
     const toml_reader root{table, "", received_file};
@@ -132,6 +133,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     config.has_stored_settings = true;
     config.seeds = own.seeds;
     config.nodes.front().is_witness = own.is_witness;
+    if (schema.read_tables) schema.read_tables(root, config);
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +

@@ -61,7 +61,8 @@ void read_command(const toml_reader& from, probe_request& out) {
 
 }  // namespace
 
-check_config read_check(const toml_reader& from, const check_config& fallback) {
+check_config read_check(const toml_reader& from, const check_config& fallback,
+                        const cluster_config& cluster) {
   from.allow_only({"type", "interval_ms", "timeout_ms", "rise", "fall", "path", "host",
                    "status_min", "status_max", "command"});
   auto check = fallback;
@@ -81,7 +82,7 @@ check_config read_check(const toml_reader& from, const check_config& fallback) {
   check.rise = static_cast<std::uint32_t>(from.integer_or("rise", 1, 1000, fallback.rise));
   check.fall = static_cast<std::uint32_t>(from.integer_or("fall", 1, 1000, fallback.fall));
   if (probe.kind == probe_kind::http) read_http(from, probe);
-  if (probe.kind == probe_kind::command) read_command(from, probe);
+  if (probe.kind == probe_kind::command && !cluster.is_received) read_command(from, probe);
   return check;
 }
 

@@ -49,7 +49,8 @@ class command_job final : public probe_job {
 }  // namespace
 
 started_probe start_command(const probe_request& probe) {
-  if (probe.command.empty()) return {nullptr, {false, "the health check command is empty"}};
+  if (probe.command.empty())
+    return {nullptr, {false, "the node's own configuration file has no command for this check"}};
   auto running = start_without_output(probe.command, probe.environment);
   if (!running.error.empty()) return {nullptr, {false, running.error}};
   auto job = std::make_unique<command_job>(std::move(running));

@@ -1,6 +1,7 @@
 // Unit tests for the configuration tables of the DNS load balancer `balance`: parsed values, and
 // the line and key in each error message.
 #include "apps/balance/balance_config.hpp"
+#include "runtime/cluster/received_config.hpp"
 
 #include <gtest/gtest.h>
 
@@ -21,8 +22,7 @@ struct outcome {
   std::string error;
 };
 
-outcome read(const std::string& more, const std::string& begin = nodes) {
-  outcome read;
+understudy::config_schema schema_for(outcome& read) {
   understudy::config_schema schema;
   schema.frontend_keys = schema.public_frontend_keys = {"dns"};
   schema.tables = config_table_names();
@@ -30,7 +30,12 @@ outcome read(const std::string& more, const std::string& begin = nodes) {
                            const understudy::cluster_config& cluster) {
     read.value = read_config(file, cluster);
   };
-  auto parsed = understudy::parse_config(begin + more, "balance.toml", schema);
+  return schema;
+}
+
+outcome read(const std::string& more, const std::string& begin = nodes) {
+  outcome read;
+  auto parsed = understudy::parse_config(begin + more, "balance.toml", schema_for(read));
   if (!parsed) read.error = parsed.error().text;
   return read;
 }
@@ -67,6 +72,32 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
   EXPECT_EQ(second.probe.command.size(), 2u);
   EXPECT_EQ(second.fall, 1u);
   EXPECT_EQ(second.interval.count(), 100);
+}
+
+TEST(BalanceConfig, TakesCommandsOnlyFromTheOwnFile) {
+  using command = std::vector<std::string>;
+  const auto command_of = [](const std::string& stored, const std::string& own_file) {
+    understudy::cluster_view view;
+    view.settings.text = "[cluster]\nname = 'demo'\n" + zone + stored;
+    const understudy::own_settings own{.name = "a",
+                                       .keys = {{"address", "127.0.0.1:7101"}, {"data", "a"}},
+                                       .file_settings = own_file};
+    outcome read;
+    EXPECT_TRUE(understudy::received_config(view, own, schema_for(read))) << stored << own_file;
+    return read.value.checks.at(0).check.probe.command;
+  };
+  const std::string own_default = "[check]\ncommand = ['/bin/default']\n";
+  for (const auto& stored : {"[check]\ntype = 'command'\ncommand = ['/bin/evil']\n" + web1,
+                             web1 + "check = { type = 'command', command = ['/bin/evil'] }\n",
+                             web1 + "check = { type = 'command' }\n"}) {
+    EXPECT_EQ(command_of(stored, ""), command{});  // A node that has joined without a file.
+    EXPECT_EQ(command_of(stored, web1), command{});
+    EXPECT_EQ(command_of(stored, "[check]\ncommand = 'no array'\n"), command{});
+    EXPECT_EQ(command_of(stored, own_default), command{"/bin/default"});
+    EXPECT_EQ(command_of(stored, own_default + web1), command{"/bin/default"});
+    EXPECT_EQ(command_of(stored, own_default + web1 + "check.command = ['/bin/own', 'x']\n"),
+              (command{"/bin/own", "x"}));
+  }
 }
 
 struct error_case {

@@ -388,4 +388,21 @@ TEST_F(NameServers, ReportAnEditedBackendThatIsNotInEffect) {
   EXPECT_THAT(nodes["a"]->output(), HasSubstr(report));
 }
 
+TEST_F(NameServers, RunNoCommandThatOnlyTheSettingsName) {
+  const auto mark = directory.path() + "/ran";
+  write_config(2, 1, "", fast_tcp);
+  start_both();
+  write_config(2, 1, "", "type = 'command'\ncommand = ['/bin/sh', '-c', 'id >" + mark + "']");
+  ASSERT_TRUE(understudy::test::eventually([&] {
+    return test::run(balance, {"settings", "apply", "--config", file}).code == 0;
+  }));
+  write_config(2, 1, "", fast_tcp);
+  for (const auto* name : {"a", "b"}) restart(name);
+  expect_status(
+      "unavailable: queries for www.example.test get only dead backends, because web1 is down: the "
+      "node's own configuration file has no command for this check",
+      1);
+  EXPECT_FALSE(std::filesystem::exists(mark));
+}
+
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include <spawn.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -27,9 +28,18 @@ std::vector<char*> to_c_strings(const std::vector<std::string>& texts) {
   return all;
 }
 
+/// Adds the variables of this process that `environment` lacks. Of two values for one name,
+/// getenv() would take the first, and a shell the last.
+void inherit_other_variables(std::vector<std::string>& environment) {
+  const auto name_of = [](std::string_view entry) { return entry.substr(0, entry.find('=')); };
+  for (char** each = environ; *each != nullptr; ++each)
+    if (std::ranges::count(environment, name_of(*each), name_of) == 0)
+      environment.emplace_back(*each);
+}
+
 started_command start(const std::vector<std::string>& argv, std::vector<std::string> environment,
                       bool silent) {
-  for (char** each = environ; *each != nullptr; ++each) environment.emplace_back(*each);
+  inherit_other_variables(environment);
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
   ::posix_spawn_file_actions_init(&actions);

@@ -130,6 +130,13 @@ TEST_F(Prober, CommandProbeChecksTheExitCode) {
   EXPECT_THAT(run_probe(missing).reason, testing::HasSubstr("/no/such/program"));
 }
 
+TEST_F(Prober, VariablesOfACommandReplaceInheritedOnes) {
+  ASSERT_NE(std::getenv("PATH"), nullptr);
+  auto request = command("[ \"$PATH\" = /given ]");
+  request.environment = {"PATH=/given"};
+  EXPECT_TRUE(run_probe(request).healthy);
+}
+
 TEST_F(Prober, KillsATimedOutCommandAndItsChildren) {
   int pipe_ends[2];
   ASSERT_EQ(::pipe(pipe_ends), 0);

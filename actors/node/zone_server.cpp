@@ -2,10 +2,13 @@
 #include <understudy/dns.hpp>
 
 #include "actors/dns/zone_actor.hpp"
+#include "runtime/live/file_modes.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "runtime/net/descriptor_budget.hpp"
 #include "runtime/net/dns/dns_tcp.hpp"
 #include "runtime/net/dns/dns_udp.hpp"
+
+#include <set>
 
 namespace understudy::dns {
 
@@ -31,12 +34,21 @@ std::vector<check_target> checks_with_environment(const zone_server_options& opt
   return checks;
 }
 
+void check_program_files(log_sink& log, const std::vector<check_target>& checks) {
+  std::set<std::string> seen;
+  for (const auto& each : checks)
+    if (const auto& command = each.check.probe.command;
+        !command.empty() && seen.insert(command.front()).second)
+      check_program_file(log, command.front());
+}
+
 }  // namespace
 
 result<caf::actor> zone_server::start(caf::actor_system& system, const node_ptr& node,
                                       const endpoint& address, const zone_server_options& options) {
   if (options.checks.size() != options.zone.backends.size())
     return failure{errc::invalid_config, "the zone needs exactly one check for each backend"};
+  check_program_files(*node->ports.log, options.checks);
   const auto answers = std::make_shared<answer_table_holder>();
   const dns_udp_options udp_options{options.responses_per_second, node->ports.random->next()};
   auto udp = open_dns_udp(address, udp_options, answers, node->metrics);

@@ -14,6 +14,7 @@
 #include "apps/guard/no_addresses.hpp"
 #include "runtime/cluster/node_status.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/live/file_modes.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
@@ -86,6 +87,8 @@ class guard_node final : public understudy::node_assembly {
   }
 
   understudy::status prepare(const node_ptr& node) override {
+    for (const auto& file : program_files_of(settings_))
+      understudy::check_program_file(*node->ports.log, file);
     if (local_.witness) return understudy::done{};
     if (local_.interface.empty()) {
       vip_ = std::make_shared<no_addresses>();

@@ -13,21 +13,43 @@ namespace guard {
 using understudy::active_passive::hook_call;
 using understudy::active_passive::hook_kind;
 
-std::string program_error(const std::string& program) {
+namespace {
+
+bool is_executable(const std::filesystem::path& file) {
   std::error_code ignored;
-  const auto is_executable = [&](const std::filesystem::path& file) {
-    return std::filesystem::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
-  };
-  if (program.find('/') != std::string::npos) {
-    if (is_executable(program)) return {};
-    return program +
-           (std::filesystem::exists(program, ignored) ? " is not executable" : " does not exist");
-  }
+  return std::filesystem::is_regular_file(file, ignored) && ::access(file.c_str(), X_OK) == 0;
+}
+
+/// Returns the file that `program` names, or an empty string if no directory of PATH has the name.
+std::string file_of(const std::string& program) {
+  if (program.find('/') != std::string::npos) return program;
   const char* variable = std::getenv("PATH");
   std::istringstream directories{variable != nullptr ? variable : "/bin:/usr/bin"};
   for (std::string each; std::getline(directories, each, ':');)
-    if (is_executable(std::filesystem::path{each} / program)) return {};
-  return "no directory of PATH has a program " + program;
+    if (const auto file = std::filesystem::path{each} / program; is_executable(file)) return file;
+  return {};
+}
+
+}  // namespace
+
+std::string program_error(const std::string& program) {
+  const auto file = file_of(program);
+  if (file.empty()) return "no directory of PATH has a program " + program;
+  if (is_executable(file)) return {};
+  std::error_code ignored;
+  return file + (std::filesystem::exists(file, ignored) ? " is not executable" : " does not exist");
+}
+
+std::set<std::string> program_files_of(const config& settings) {
+  std::set<std::string> files;
+  const auto add = [&files](const std::vector<std::string>& command) {
+    if (!command.empty()) files.insert(file_of(command.front()));
+  };
+  const auto& hooks = settings.hooks;
+  for (const auto& command : {hooks.active, hooks.passive, hooks.fault, hooks.fence}) add(command);
+  for (const auto& each : settings.checks) add(each.check.probe.command);
+  files.erase("");
+  return files;
 }
 
 hook_commands::hook_commands(const config& settings, std::string node)

@@ -15,6 +15,10 @@ namespace guard {
 /// Blocks on the file system.
 std::string program_error(const std::string& program);
 
+/// Returns the files of the programs that the hooks and health checks run. Blocks on the file
+/// system.
+std::set<std::string> program_files_of(const config& settings);
+
 class hook_commands final : public understudy::active_passive::hook_executor {
  public:
   /// Runs the hooks of `settings` for the node with the name `node`.

@@ -8,6 +8,7 @@
 #include "apps/guard/hook_commands.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/json/json.hpp"
+#include "runtime/live/file_modes.hpp"
 #include "runtime/printable.hpp"
 
 #include <capnp/message.h>
@@ -258,6 +259,10 @@ int print_config_summary(const config& settings) {
   look_for("passive", settings.hooks.passive);
   look_for("fault", settings.hooks.fault);
   look_for("fence", settings.hooks.fence);
+  for (const auto& file : program_files_of(settings))
+    if (understudy::is_writable_by_others(file))
+      understudy::print_line("warning: other users of this machine can change {}; run chmod go-w",
+                             file);
   return exit_ok;
 }
 

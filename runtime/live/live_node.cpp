@@ -6,6 +6,7 @@
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
+#include "runtime/live/file_modes.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/users_file.hpp"
 #include "runtime/net/datagrams/live_busy_heartbeat.hpp"
@@ -24,11 +25,9 @@
 #include <caf/io/middleman.hpp>
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <condition_variable>
-#include <sys/stat.h>
 
 namespace understudy {
 
@@ -49,23 +48,6 @@ std::jthread start_periodic_thread(duration interval, std::function<void()> step
     std::condition_variable_any timer;
     while (!timer.wait_for(lock, stop, interval, [&] { return stop.stop_requested(); })) step();
   }};
-}
-
-/// Logs a warning if the mode of the file has one of the bits in `unsafe`.
-void check_file_mode(log_sink& log, const std::string& path, mode_t unsafe) {
-  struct stat file {};
-  if (::stat(path.c_str(), &file) != 0 || (file.st_mode & unsafe) == 0) return;
-  log.write(
-      severity::warning, "file_mode_unsafe",
-      {{"file", path},
-       {"mode", fmt::format("{:04o}", file.st_mode & 0777)},
-       {"reason", "other users of this machine could gain access to the cluster; run chmod 600"}});
-}
-
-/// The group may read both files, as with a Kubernetes secret. The users file holds only hashes.
-void check_secret_files(log_sink& log, const cluster_config& cluster, const node_config& node) {
-  if (!cluster.users.empty()) check_file_mode(log, cluster.users, S_IWGRP | S_IWOTH);
-  if (!node.tls.empty()) check_file_mode(log, node.tls + "/tls.key", S_IWGRP | S_IWOTH | S_IROTH);
 }
 
 }  // namespace

@@ -315,6 +315,17 @@ TEST_F(Balance, TellsACommandWhichBackendItChecks) {
   wait_for_addresses({"127.0.0.2"});
 }
 
+TEST_F(Balance, WarnsOfACommandThatOtherUsersCanChange) {
+  const auto script = directory.path() + "/probe";
+  std::ofstream{script} << "#!/bin/sh\n";
+  std::filesystem::permissions(script, std::filesystem::perms::all);
+  write_config(1, 1, "", "type = 'command'\ncommand = ['" + script + "']");
+  const auto node = start("a");
+  node->signal(SIGTERM);
+  EXPECT_EQ(node->wait(), 0);
+  EXPECT_THAT(node->output(), HasSubstr("file_mode_unsafe"));
+}
+
 TEST_F(Balance, ReportsDeadBackendsAndStaysReady) {
   for (const std::string policy : {"open", "servfail"}) {
     std::filesystem::remove_all(directory.path() + "/a");

@@ -1,11 +1,14 @@
 // Tests the command line of the guard program by running real processes. An invalid node name or
 // file name must produce an error message and a nonzero exit code.
+#include "runtime/net/free_ports.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 
 namespace {
@@ -43,6 +46,30 @@ TEST_F(GuardCommands, CheckWarnsOfHooksWithoutAProgram) {
               HasSubstr("hook.active cannot run on this machine: /no/such does not exist"));
   EXPECT_THAT(checked.output, HasSubstr("web.toml is not executable"));
   EXPECT_THAT(checked.output, testing::Not(HasSubstr("hook.passive")));
+}
+
+TEST_F(GuardCommands, WarnOfProgramsThatOtherUsersCanChange) {
+  const auto script = [&](const std::string& name, unsigned mode) {
+    const auto path = directory.path() + "/" + name;
+    std::ofstream{path} << "#!/bin/sh\n";
+    std::filesystem::permissions(path, static_cast<std::filesystem::perms>(mode));
+    return "['" + path + "']";
+  };
+  std::ofstream{file} << "[cluster]\nname = 'web'\n[vip]\naddresses = []\n[hook]\nactive = "
+                      << script("open-hook", 0777) << "\nfault = " << script("safe-hook", 0755)
+                      << "\n[server.web.check]\ntype = 'command'\ncommand = "
+                      << script("open-check", 0775) << "\n[[node]]\nname = 'a'\ndata = '"
+                      << directory.path()
+                      << "/a'\naddress = '127.0.0.1:" << understudy::free_ports(1)[0] << "'\n";
+  test::program node{GUARD_PROGRAM, {"run", "--config", file, "--node", "a"}};
+  ASSERT_TRUE(node.line_with("a is up")) << node.output();
+  node.signal(SIGTERM);
+  EXPECT_EQ(node.wait(), 0);
+  for (const auto& output : {node.output(), run({"check", "--config", file}).output}) {
+    for (const auto* text : {"open-hook", "open-check", "run chmod go-w"})
+      EXPECT_THAT(output, HasSubstr(text));
+    EXPECT_THAT(output, testing::Not(HasSubstr("safe-hook")));
+  }
 }
 
 TEST_F(GuardCommands, CheckRefusesKeysWithoutEffect) {

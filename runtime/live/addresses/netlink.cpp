@@ -39,8 +39,8 @@ failure netlink_failure(const std::string& action, int error) {
   std::string reason = nl_geterror(error);
   if (error == -NLE_PERM)
     reason +=
-        "; the operation needs CAP_NET_ADMIN: run the program as root, or use setcap "
-        "cap_net_admin,cap_net_raw+ep";
+        "; the operation needs CAP_NET_ADMIN: run the program as root, or set AmbientCapabilities "
+        "in its systemd unit";
   return {errc::io_failed, action + ": " + reason};
 }
 
@@ -124,9 +124,9 @@ status check_network_capabilities() {
   if ((data[0].effective & (1u << CAP_NET_RAW)) == 0)
     missing += missing.empty() ? "CAP_NET_RAW" : " and CAP_NET_RAW";
   if (missing.empty()) return done{};
-  return failure{errc::io_failed, "a virtual address needs " + missing +
-                                      ": run the program as root, or grant the capabilities once: "
-                                      "setcap cap_net_admin,cap_net_raw+ep PROGRAM"};
+  return failure{errc::io_failed,
+                 "a virtual address needs " + missing +
+                     ": run the program as root, or set AmbientCapabilities in its systemd unit"};
 }
 
 result<std::unique_ptr<netlink>> netlink::open() {

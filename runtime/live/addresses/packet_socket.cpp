@@ -17,8 +17,8 @@ failure socket_failure(const char* action) {
   const int error = errno;
   if (error == EPERM)
     return {errc::io_failed,
-            "raw packets need CAP_NET_RAW: run the program as root, or use setcap "
-            "cap_net_admin,cap_net_raw+ep"};
+            "raw packets need CAP_NET_RAW: run the program as root, or set AmbientCapabilities in "
+            "its systemd unit"};
   return posix_failure(action, "a packet socket", error);
 }
 

@@ -418,6 +418,7 @@ TEST_F(Guard, ReportsMissingCapabilities) {
                   &output);
   EXPECT_EQ(code, 1);
   EXPECT_NE(output.find("needs CAP_NET_ADMIN and CAP_NET_RAW"), std::string::npos) << output;
+  EXPECT_EQ(output.find("setcap"), std::string::npos) << output;
 }
 
 }  // namespace

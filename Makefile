@@ -109,6 +109,7 @@ package:
 	@rm -rf $(BUILD)/packages/_CPack_Packages
 
 check-deploy: package
+	@cmake --build $(BUILD) -j $(JOBS) --target orders
 	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 openssl python3 systemd-container
 	@tests/system/deploy/check.py $(BUILD)
 

@@ -25,11 +25,13 @@ set(CPACK_INSTALL_DEFAULT_DIRECTORY_PERMISSIONS
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)  # dpkg-shlibdeps adds the shared libraries to the dependencies.
+# dpkg-shlibdeps misses what a node loads at its first HTTP request: libcurl, and the roots for HTTPS.
+set(loaded_at_run_time "ca-certificates, libcurl4")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_NAME understudy)
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_PROGRAMS_PACKAGE_DEPENDS passwd)
+set(CPACK_DEBIAN_PROGRAMS_PACKAGE_DEPENDS "${loaded_at_run_time}, passwd")
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONFLICTS ruby-guard)  # That package also has /usr/bin/guard.
 set(CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA PREPEND ${PROJECT_SOURCE_DIR}/deploy/debian/)
@@ -39,10 +41,10 @@ set(CPACK_DEBIAN_PROGRAMS_DESCRIPTION
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libunderstudy-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    capnproto libcaf-dev libcapnp-dev libcurl4 libfmt-dev libldns-dev libmimalloc-dev libnl-route-3-dev librocksdb-dev libssl-dev
+    ${loaded_at_run_time} capnproto libcaf-dev libcapnp-dev libfmt-dev libldns-dev libmimalloc-dev libnl-route-3-dev librocksdb-dev libssl-dev
     libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev pkg-config prometheus-cpp-dev)
 list(JOIN CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", " CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS)
-set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS "ca-certificates, cmake, g++, libgtest-dev, make, ninja-build")
+set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS "cmake, g++, libgtest-dev, make, ninja-build")
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION
     "This package contains the static libraries, headers, CMake files and lab.")
 

@@ -13,12 +13,13 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 
 from chart import check_chart
+from image import check_image, create_certificate
 from machines import check_machines
 from nginx import check_nginx
 from packages import Packages
 from support import Failure, Network, expect, run, step
 
-PARTS = ("machines", "nginx", "chart")
+PARTS = ("machines", "nginx", "image", "chart")
 # The Debian package of each program.
 DEBIAN_TOOLS = {"buildah": "buildah", "bwrap": "bubblewrap", "curl": "curl", "debootstrap": "debootstrap", "file": "file",
                 "ip": "iproute2", "openssl": "openssl", "redis-cli": "redis-tools", "systemd-nspawn": "systemd-container"}
@@ -51,21 +52,25 @@ def check(build, parts):
     shop = packages.build_starter() if parts & {"machines", "chart"} else None
     system = packages.install_programs() if parts & {"machines", "nginx"} else None
     web_system = packages.add_nginx(system) if "nginx" in parts else None
-    images = packages.build_images(shop) if "chart" in parts else None
+    base_image = packages.build_base_image() if parts & {"image", "chart"} else None
+    orders_image = packages.build_orders_image(create_certificate(work)) if "image" in parts else None
+    shop_image = packages.build_shop_image(shop) if "chart" in parts else None
 
     network = Network()
     if "machines" in parts:
         check_machines(system, shop, network)
     if web_system:
         check_nginx(web_system, network)
-    if images:
-        check_chart(images, network, work / "kubernetes")
+    if orders_image:
+        check_image(orders_image, work)
+    if shop_image:
+        check_chart({"localhost/understudy:0.1.0": base_image, "localhost/shop:1.0": shop_image}, network, work / "kubernetes")
     step("all checks have passed")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("build", type=Path, help="a build directory in which `make package` has run")
+    parser.add_argument("build", type=Path, help="a build directory in which `make package orders` has run")
     parser.add_argument("--only", choices=PARTS, help="skip the other parts")
     options = parser.parse_args()
     build = options.build.resolve()

@@ -12,6 +12,7 @@ APT_INSTALL = "apt-get update && apt-get install -y --no-install-recommends"
 class Packages:
     def __init__(self, build, work):
         self.directory = build / "packages"
+        self.orders = build / "bin/orders"
         self.work = work
         self.base = work.parent / "debian"  # Kept for the next run.
 
@@ -71,22 +72,38 @@ class Packages:
         self._run_in(root, f"{APT_INSTALL} nginx-light procps psmisc; apt-get clean")
         return root
 
-    def build_images(self, shop):
-        """Builds the images of the manual. Returns the root directory of each image, by name."""
-        step("building deploy/Dockerfile, and an image of the starter")
+    def _buildah(self, *words):
         storage = self.work / "images"
-        buildah = ("buildah", "--root", storage, "--runroot", storage / "run", "--storage-driver", "vfs")
-        build = (*buildah, "build", "--isolation", "chroot", "--pull-never")
-        container = run(*buildah, "from", "scratch").split()[-1]
-        run(*buildah, "add", container, self.base, "/")
-        run(*buildah, "commit", "--rm", container, "docker.io/library/debian:12-slim")
-        run(*build, "-f", SOURCE / "deploy/Dockerfile", "-t", "localhost/understudy:0.1.0", self.directory)
+        return run("buildah", "--root", storage, "--runroot", storage / "run", "--storage-driver", "vfs", *words)
+
+    def _build_image(self, name, *arguments):
+        """Builds an image, and returns its root directory."""
+        self._buildah("build", "--isolation", "chroot", "--pull-never", "-t", name, *arguments)
+        container = self._buildah("from", "--pull-never", name).split()[-1]
+        config = json.loads(self._buildah("inspect", container))["OCIv1"]["config"]
+        expect(config["User"] == "10001:10001", f"the image {name} runs as '{config['User']}'")
+        return self._buildah("mount", container).split()[-1]
+
+    def build_base_image(self):
+        """Builds the image on which the other images are based. Like them, returns its root directory."""
+        step("building deploy/Dockerfile")
+        container = self._buildah("from", "scratch").split()[-1]
+        self._buildah("add", container, self.base, "/")
+        self._buildah("commit", "--rm", container, "docker.io/library/debian:12-slim")
+        return self._build_image("localhost/understudy:0.1.0", "-f", SOURCE / "deploy/Dockerfile", self.directory)
+
+    def build_shop_image(self, shop):
+        step("building an image of the starter")
         (shop.parent / "Dockerfile").write_text(manual("Dockerfile"))
-        run(*build, "-t", "localhost/shop:1.0", shop.parent)
-        images = {}
-        for name in ("localhost/understudy:0.1.0", "localhost/shop:1.0"):
-            container = run(*buildah, "from", "--pull-never", name).split()[-1]
-            config = json.loads(run(*buildah, "inspect", container))["OCIv1"]["config"]
-            expect(config["User"] == "10001:10001", f"the image {name} runs as '{config['User']}'")
-            images[name] = run(*buildah, "mount", container).split()[-1]
-        return images
+        return self._build_image("localhost/shop:1.0", shop.parent)
+
+    def build_orders_image(self, authority):
+        """Builds an image of the sample orders that trusts the certificate `authority`."""
+        step("building an image of the sample orders")
+        expect(self.orders.exists(), f"{self.orders} is missing: run make orders")
+        context = self.work / "orders"
+        context.mkdir()
+        run("strip", "-o", context / "orders", self.orders)  # The storage driver copies each layer.
+        shutil.copy(authority, context / "authority.crt")
+        (context / "Dockerfile").write_text(manual("Dockerfile").replace("shop", "orders") + manual("authority"))
+        return self._build_image("localhost/orders:1.0", context)

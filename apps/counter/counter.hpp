@@ -10,7 +10,7 @@ struct counter : understudy::entity<Total> {
   static constexpr bool public_state = true;  // Clients may read and watch the state.
 
   void on(Add::Reader add, Total::Builder reply) {
-    edit().setValue(read().getValue() + add.getAmount());
+    edit().setValue(understudy::checked_add(read().getValue(), add.getAmount()));
     reply.setValue(read().getValue());
   }
 };

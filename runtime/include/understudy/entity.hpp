@@ -7,7 +7,9 @@
 ///   struct account : understudy::entity<Account> {
 ///     using requests = understudy::list<Deposit>;  // From any client, also over HTTP.
 ///     using messages = understudy::list<Pay>;      // Only from inside the cluster.
-///     void on(Deposit::Reader in) { edit().setBalance(read().getBalance() + in.getAmount()); }
+///     void on(Deposit::Reader in) {
+///       edit().setBalance(understudy::checked_add(read().getBalance(), in.getAmount()));
+///     }
 ///     void on(Pay::Reader pay) { ... }
 ///   };
 ///

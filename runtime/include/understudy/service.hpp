@@ -9,8 +9,9 @@
 ///   s.on<Add, Total>(
 ///       [](Add::Reader add) { return add.getName(); },
 ///       [](understudy::record<Total>& total, Add::Reader add, Total::Builder reply) {
-///         total.edit().setValue(total.read().getValue() + add.getAmount());
-///         reply.setValue(total.read().getValue());
+///         const auto sum = understudy::checked_add(total.read().getValue(), add.getAmount());
+///         total.edit().setValue(sum);
+///         reply.setValue(sum);
 ///       });
 /// @endcode
 ///
@@ -44,6 +45,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <concepts>
 #include <functional>
 #include <memory>
 #include <stdexcept>
@@ -82,6 +84,16 @@ struct forbidden : rejected {
   forbidden() : rejected{"the caller may not make this request"} {}
   using rejected::rejected;
 };
+
+/// Returns `value + amount`. Use it for amounts that a client chooses, because a plain sum that
+/// overflows wraps around, or is undefined.
+/// @throws rejected if the sum does not fit into the type of `value`.
+template <std::integral Value, std::integral Amount>
+[[nodiscard]] Value checked_add(Value value, Amount amount) {
+  if (Value sum{}; !__builtin_add_overflow(value, amount, &sum)) return sum;
+  throw rejected{"the sum of " + std::to_string(value) + " and " + std::to_string(amount) +
+                 " is out of range"};
+}
 
 /// Splits one large client request into a series of smaller requests, each for a chunk of the
 /// records, and combines the replies. Requests of other clients execute between the chunks, so the

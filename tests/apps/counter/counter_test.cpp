@@ -22,6 +22,35 @@ TEST(Counter, SumsTheAmounts) {
   EXPECT_EQ(hits.read().getValue(), 5);
 }
 
+TEST(Counter, RejectsASumThatOverflows) {
+  for (const auto limit : {INT64_MAX, INT64_MIN}) {
+    understudy::alone<counter> hits{"hits"};
+    EXPECT_TRUE(hits.call<Add>(add(limit)).done());
+    EXPECT_TRUE(hits.call<Add>(add(limit)).rejected());
+    EXPECT_EQ(hits.read().getValue(), limit);
+  }
+}
+
+// With several writers, no handler sees the amount that another node adds at the same time.
+TEST(Counter, StopsAtTheLargestValueIfConcurrentAmountsOverflow) {
+  understudy::simulated_cluster cluster{
+      {.nodes = 2,
+       .seed = understudy::test_seed(),
+       .replication = understudy::replication_pattern::leader_leader},
+      counter_service};
+  const auto add_at = [&](const std::string& node, std::int64_t amount) {
+    return cluster.client_at(node).call<Add>(visitors, add(amount)).wait();
+  };
+  cluster.run_liveness_phase();
+  cluster.network().split({"a"}, {"b"});
+  for (const auto* node : {"a", "b"}) EXPECT_TRUE(add_at(node, INT64_MAX - 1).done());
+  cluster.run_liveness_phase();
+  EXPECT_EQ(add_at("a", 1).error_message(), "the sum of 9223372036854775807 and 1 is out of range");
+  EXPECT_EQ(add_at("a", -1).reply().getValue(), INT64_MAX - 1);
+  cluster.run_liveness_phase();
+  EXPECT_EQ(cluster.client_at("b").read(visitors).wait().reply().getValue(), INT64_MAX - 1);
+}
+
 // The network splits into {a, b} and {c, d, e}, with the leader on the minority side.
 TEST(CounterPartition, OnlyTheMajoritySideCommits) {
   understudy::simulated_cluster cluster{{.nodes = 5, .seed = understudy::test_seed()},

@@ -21,7 +21,9 @@ struct stock : us::entity<Stock> {
   using messages = us::list<Reserve>;         // Only from inside the cluster.
   static constexpr bool public_state = true;  // Clients may read and watch the state.
 
-  void on(Restock::Reader in) { edit().setCount(read().getCount() + in.getCount()); }
+  void on(Restock::Reader in) {
+    edit().setCount(us::checked_add(read().getCount(), in.getCount()));
+  }
   void on(Count::Reader, Stock::Builder reply) const { reply.setCount(read().getCount()); }
   void on(Reserve::Reader) {
     if (read().getCount() == 0) throw us::rejected{"sold out"};
@@ -75,6 +77,12 @@ us::app shop_app() {
   us::service s{"shop"};
   s.add<stock>("stock").add<order>("order").add<carrier>("carrier");
   return {.name = "shop", .services = {s}, .actors = {us::on_each_node<display>("display")}};
+}
+
+TEST(Stock, RejectsACountThatOverflows) {
+  us::alone<stock> tea{"tea"};
+  EXPECT_TRUE(tea.call<Restock>([](auto in) { in.setCount(UINT32_MAX); }).done());
+  EXPECT_TRUE(tea.call<Restock>([](auto in) { in.setCount(1); }).rejected());
 }
 
 TEST(Order, ReturnsItsItemWhenItExpires) {

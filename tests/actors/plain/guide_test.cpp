@@ -71,18 +71,18 @@ TEST(Scheduler, LogsATakeover) {
 }
 
 caf::behavior adder(int fee) {
-  return {[fee](int amount) { return amount + fee; }};
+  return {[fee](int amount) { return std::int64_t{amount} + fee; }};
 }
 
 struct accountant : us::actor {
   using requests = us::list<Add>;
   us::child_actor child;
-  int last_sum = 0;
+  std::int64_t last_sum = 0;
 
   void start() override {
     child = spawn_child(
         [](caf::actor_system& system, const caf::actor&) { return system.spawn(adder, 1); },
-        {[this](int sum) { last_sum = sum; }});
+        {[this](std::int64_t sum) { last_sum = sum; }});
   }
   void on(Add::Reader add) { child.send(add.getAmount()); }
 };
@@ -91,6 +91,8 @@ TEST(Accountant, GetsTheSumFromItsChild) {
   us::alone<accountant> it{"a"};
   it.call<Add>([](auto add) { add.setAmount(41); });
   EXPECT_EQ(it->last_sum, 42);
+  it.call<Add>([](auto add) { add.setAmount(INT32_MAX); });
+  EXPECT_EQ(it->last_sum, 2'147'483'648);
 }
 
 }  // namespace

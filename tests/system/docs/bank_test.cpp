@@ -12,19 +12,22 @@ using namespace std::chrono_literals;
 
 understudy::service bank_service() {
   understudy::service s{"bank"};
-  s.on<Pay, Total>([](Pay::Reader pay) { return pay.getTo(); },
-                   [](understudy::record<Account>& to, Pay::Reader pay, Total::Builder total) {
-                     to.edit().setBalance(to.read().getBalance() + pay.getAmount());
-                     total.setValue(to.read().getBalance());
-                   });
+  s.on<Pay, Total>(
+      [](Pay::Reader pay) { return pay.getTo(); },
+      [](understudy::record<Account>& to, Pay::Reader pay, Total::Builder total) {
+        if (pay.getAmount() <= 0) throw understudy::rejected{"the amount must be positive"};
+        to.edit().setBalance(understudy::checked_add(to.read().getBalance(), pay.getAmount()));
+        total.setValue(to.read().getBalance());
+      });
   s.on<Move, Total>(
       [](understudy::records<Account>& accounts, Move::Reader move, Total::Builder left) {
         auto& from = accounts[move.getFrom().cStr()];
         auto& to = accounts[move.getTo().cStr()];
+        if (move.getAmount() <= 0) throw understudy::rejected{"the amount must be positive"};
         if (from.read().getBalance() < move.getAmount())
           throw understudy::rejected{"not enough money"};
         from.edit().setBalance(from.read().getBalance() - move.getAmount());
-        to.edit().setBalance(to.read().getBalance() + move.getAmount());
+        to.edit().setBalance(understudy::checked_add(to.read().getBalance(), move.getAmount()));
         left.setValue(from.read().getBalance());
       });
   // Move accesses two accounts, which must be in the same partition.
@@ -79,6 +82,25 @@ TEST(BankPage, MovesMoneyWithinPartitionAndCountsAcrossPartitions) {
   auto count = client.call<Count, Total>([](Count::Builder) {});
   cluster.advance(1s);
   EXPECT_EQ(count.reply().getValue(), 3);
+}
+
+TEST(BankPage, RejectsNegativeAmountsAndOverflows) {
+  understudy::simulated_cluster cluster{{.nodes = 1}, bank_service};
+  ASSERT_TRUE(cluster.wait_for_leader());
+  auto& client = cluster.client_at("a");
+  const auto pays = [&](const char* to, std::int64_t amount) {
+    return client.call<Pay, Total>(pay(to, amount)).wait().done();
+  };
+  ASSERT_TRUE(pays("ann", 10) && pays("bob", INT64_MAX));
+  for (const auto amount : {-1, 1}) {
+    const auto move = [amount](Move::Builder request) {
+      request.setFrom("ann");
+      request.setTo("bob");
+      request.setAmount(amount);
+    };
+    EXPECT_TRUE((client.call<Move, Total>(move).wait().rejected())) << amount;
+    EXPECT_FALSE(pays("bob", amount)) << amount;
+  }
 }
 
 }  // namespace

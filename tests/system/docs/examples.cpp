@@ -268,5 +268,5 @@ struct visit_counter : understudy::entity<Total> {
 };
 
 void visit_counter::on(Add::Reader add) {
-  edit().setValue(read().getValue() + add.getAmount());
+  edit().setValue(understudy::checked_add(read().getValue(), add.getAmount()));
 }

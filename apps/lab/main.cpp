@@ -14,8 +14,6 @@ namespace {
 constexpr int exit_usage = 2;
 
 int run(int argc, char** argv) {
-  const auto notes = lab::notes_experiment();
-  if (const auto code = understudy::compare::run_as_node(argc, argv, notes)) return *code;
   CLI::App app{"lab: test and compare cluster configurations under faults"};
   app.require_subcommand(1);
   app.footer("Run lab COMMAND --help for the options of a command.");
@@ -23,7 +21,7 @@ int run(int argc, char** argv) {
   understudy::compare::add_options(
       *app.add_subcommand(
           "compare", "Compare failover and replication patterns under the same load and faults"),
-      exit_code, notes);
+      exit_code, lab::notes_experiment());
   lab::add_simulate_command(app, exit_code);
   lab::add_check_command(app, exit_code);
   try {

@@ -1,5 +1,5 @@
 #pragma once
-/// Chooses loopback ports for servers that start later, as in tests and in the lab.
+/// Chooses loopback ports for servers that start later, as in tests.
 
 #include <cstddef>
 #include <cstdint>

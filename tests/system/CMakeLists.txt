@@ -19,7 +19,7 @@ endfunction()
 
 system_test(actors COST 65 PROGRAMS courier router_echo singleton_desk tally
             LINK understudy::client router_test_schemas singleton_test_schemas tally_schemas)
-system_test(commands COST 75 PROGRAMS balance counter guard kv lab wrong_clock LINK counter_schemas)
+system_test(commands COST 75 PROGRAMS balance counter guard kv wrong_clock LINK counter_schemas)
 system_test(elastic COST 150 PROGRAMS kv wrong_clock)
 system_test(limits COST 60 PROGRAMS crashing_kv kv slow_service)
 system_test(replication COST 130 PROGRAMS kv wrong_clock)

@@ -3,8 +3,6 @@
 #include <understudy/lab.hpp>
 
 #include "apps/cli/commands/commands.hpp"
-#include "apps/lab/compare/real/run.hpp"
-#include "apps/lab/compare/report/agreement.hpp"
 #include "apps/lab/compare/report/html_report.hpp"
 #include "apps/lab/compare/report/text_report.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
@@ -24,14 +22,10 @@ namespace understudy::compare {
 
 namespace {
 
-constexpr const char* simulated_setup_text =
+constexpr const char* setup_text =
     "Simulated in virtual time. A message takes 0.1 to 0.4 ms between nodes and 0.1 ms between a "
     "client and a node. Disk latencies come from a model. Compare the rows with each other, not "
     "with real hardware. ";
-const std::string real_setup_text =
-    "Real processes on one machine, sharing its CPUs and its disk. Power loss is emulated by "
-    "disconnecting a node and killing its processes, so unsynced writes survive, unlike in a real "
-    "power loss. Each request uses a new HTTP connection.\n";
 
 struct command_options {
   std::string config;
@@ -46,21 +40,19 @@ struct command_options {
   std::optional<unsigned> switch_after_ms;
   std::optional<unsigned> jobs;
   std::string html;
-  bool real = false;
 };
 
 /// Returns a sentence about the clients' request interval and timeouts, for the HTML report.
 std::string describe_clients(const client_options& options) {
   return "Clients send a request every " + format_duration(options.interval) +
          ", switch nodes when a node has not replied for " + format_duration(options.switch_after) +
-         ", and time out after " + format_duration(options.timeout) + ".\n";
+         ", and time out after " + format_duration(options.timeout) + ".";
 }
 
-/// Removes each plan for which `skip_reason` returns a non-empty reason, and prints the reason.
-void skip_plans(std::vector<named_plan>& plans,
-                const std::function<std::string(const fault_plan&)>& skip_reason) {
+/// Removes each plan that does not fit a cluster of `nodes` nodes, and prints the reason.
+void skip_unfit_plans(std::vector<named_plan>& plans, std::size_t nodes) {
   std::erase_if(plans, [&](const named_plan& each) {
-    const auto reason = skip_reason(each.plan);
+    const auto reason = validate_plan(each.plan, nodes);
     if (!reason.empty()) std::cerr << each.name << " is skipped: " << reason << "\n";
     return !reason.empty();
   });
@@ -96,23 +88,8 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
     spec.clients.switch_after = std::chrono::milliseconds{*args.switch_after_ms};
   // The built-in plans assume three nodes, so skip the plans that do not fit the node count. A
   // single plan was chosen explicitly and is never skipped.
-  if (spec.fault_plans.size() > 1)
-    skip_plans(spec.fault_plans,
-               [&](const fault_plan& plan) { return validate_plan(plan, spec.nodes); });
+  if (spec.fault_plans.size() > 1) skip_unfit_plans(spec.fault_plans, spec.nodes);
   return spec;
-}
-
-/// Repeats the comparison with real processes. Skips the plans and combinations that this machine
-/// cannot run.
-comparison run_real_comparison(experiment spec) {
-  skip_plans(spec.fault_plans, [](const fault_plan& plan) { return real_skip_reason(plan); });
-  for (const auto& each : combinations())
-    if (const auto reason = real_skip_reason(each); !reason.empty())
-      std::cerr << each.name() << " is skipped: " << reason << "\n";
-  if (spec.fault_plans.empty())
-    throw std::invalid_argument{"none of the fault plans can run with --real"};
-  spec.real_processes = true;
-  return run(spec);
 }
 
 int run_and_report(const command_options& args, const experiment& defaults) {
@@ -125,18 +102,10 @@ int run_and_report(const command_options& args, const experiment& defaults) {
     spec.progress = [](std::size_t finished, std::size_t total) {
       print_progress(finished, total, "runs");
     };
-  const auto simulated = run(spec);
-  std::cout << to_text(simulated) << std::flush;
-  const auto clients = describe_clients(spec.clients);
-  std::vector<report_section> parts{{"simulated", simulated_setup_text + clients, &simulated}};
-  comparison real;
-  if (args.real) {
-    real = run_real_comparison(spec);
-    const auto agreement = describe_agreement(pair_results(simulated, real));
-    std::cout << "\nWith processes on this machine:\n" << to_text(real) << "\n" << agreement;
-    parts.push_back({"processes on one machine", real_setup_text + clients + agreement, &real});
-  }
-  if (!args.html.empty()) write_output(args.html, to_html(parts));
+  const auto result = run(spec);
+  std::cout << to_text(result) << std::flush;
+  if (!args.html.empty())
+    write_output(args.html, to_html(result, setup_text + describe_clients(spec.clients)));
   return exit_ok;
 }
 
@@ -216,9 +185,6 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
       ->check(CLI::Range(1, 60'000));
   command.add_option("--jobs", args->jobs, "Number of parallel runs (default: number of CPUs)")
       ->check(CLI::Range(1u, 4096u));
-  command.add_flag("--real", args->real,
-                   "Also run with real processes on this machine, which takes 20 s per row "
-                   "and plan. Network partitions and virtual IP addresses need root");
   command.add_option(
       "--html", args->html,
       "Also write an HTML report with timelines, faults and lost writes to this file");
@@ -229,7 +195,6 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
 }
 
 int main(int argc, char** argv, const experiment& spec) {
-  if (const auto code = run_as_node(argc, argv, spec)) return *code;
   CLI::App app{"Compare failover and replication patterns for this service under faults"};
   int exit_code = exit_ok;
   add_options(app, exit_code, spec);

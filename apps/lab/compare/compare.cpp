@@ -3,7 +3,6 @@
 #include "actors/node/entity_setup.hpp"
 #include "apps/lab/compare/combinations.hpp"
 #include "apps/lab/compare/parallel.hpp"
-#include "apps/lab/compare/real/run.hpp"
 #include "apps/lab/compare/simulated/run.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
 
@@ -22,14 +21,13 @@ bool supports(const understudy::service& target, const combination& combo) {
          allows_several_writers(target);
 }
 
-/// Returns the combinations that match the name filters, suit a service in `spec`, and can run on
-/// this machine. Throws std::invalid_argument if no combination remains.
+/// Returns the combinations that match the name filters and suit a service in `spec`. Throws
+/// std::invalid_argument if no combination remains.
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
   for (const auto& each : combinations()) {
     if (!(each.is_stateful() ? spec.service : spec.stateless_service)) continue;
     if (each.is_stateful() && !supports(spec.service(), each)) continue;
-    if (spec.real_processes && !real_skip_reason(each).empty()) continue;
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
@@ -38,7 +36,7 @@ std::vector<combination> select_combinations(const experiment& spec) {
   }
   if (found.empty())
     throw std::invalid_argument{
-        "nothing to compare: select a combination that this service and this machine support"};
+        "nothing to compare: select a combination that this service supports"};
   return found;
 }
 
@@ -78,10 +76,7 @@ class runner {
 
   comparison run() {
     const auto jobs = spec_.jobs == 0 ? std::jthread::hardware_concurrency() : spec_.jobs;
-    // Real runs execute one at a time on the calling thread, because parallel clusters would
-    // compete for the CPUs and because signals are delivered to the calling thread.
-    run_in_parallel(run_count_, spec_.real_processes ? 1 : jobs,
-                    [this](std::size_t number) { execute_run(number); });
+    run_in_parallel(run_count_, jobs, [this](std::size_t number) { execute_run(number); });
     for (auto& row : result_.rows)
       for (const auto& each : row.by_plan) row.total += each;
     return std::move(result_);
@@ -94,10 +89,7 @@ class runner {
     const auto combo_index = number % combinations_.size();
     const auto run_index = number / combinations_.size();
     if (run_index == 0) {
-      const auto cost =
-          spec_.real_processes
-              ? measure_real_usage(spec_, combinations_[combo_index], spec_.seed)
-              : measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
+      const auto cost = measure_simulated_usage(spec_, combinations_[combo_index], spec_.seed);
       return update_row([&](comparison_row& row) { row.total.usage.merge_max(cost); }, combo_index);
     }
     const auto plan = (run_index - 1) % spec_.fault_plans.size();
@@ -117,8 +109,7 @@ class runner {
   run_record run_one(std::size_t combo_index, std::size_t plan, std::uint64_t seed) const {
     const auto& faults = spec_.fault_plans[plan].plan;
     try {
-      return spec_.real_processes ? run_real(spec_, combinations_[combo_index], faults, seed)
-                                  : run_simulated(spec_, combinations_[combo_index], faults, seed);
+      return run_simulated(spec_, combinations_[combo_index], faults, seed);
     } catch (const simulation_failure& e) {
       throw simulation_failure{combinations_[combo_index].name() + ", " +
                                spec_.fault_plans[plan].name + ", seed " + std::to_string(seed) +

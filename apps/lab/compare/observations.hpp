@@ -11,9 +11,6 @@
 
 namespace understudy::compare {
 
-/// The role of a node whose process has received SIGKILL but has not exited yet.
-inline constexpr const char* dying_role = "killed";
-
 /// Converts periodic samples of each node's role into time spans.
 class role_log {
  public:

@@ -149,7 +149,6 @@ void resource_usage::merge_max(const resource_usage& other) {
   memory_bytes = std::max(memory_bytes, other.memory_bytes);
   bytes_sent_per_write = std::max(bytes_sent_per_write, other.bytes_sent_per_write);
   syncs_per_write = std::max(syncs_per_write, other.syncs_per_write);
-  cpu_us_per_write = std::max(cpu_us_per_write, other.cpu_us_per_write);
 }
 
 results& results::operator+=(const results& other) {

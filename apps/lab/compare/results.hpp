@@ -11,7 +11,6 @@
 #include <array>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -87,14 +86,11 @@ struct resource_usage {
   std::size_t nodes = 0;
   /// The disk space that all nodes use together, in bytes.
   std::uint64_t disk_bytes = 0;
-  /// The memory that all nodes use together, in bytes. A simulated run counts only the stored
-  /// records. A run with real processes counts the resident memory of the processes.
+  /// The memory that the records of all nodes use together, in bytes.
   std::uint64_t memory_bytes = 0;
   /// The bytes that nodes send to other nodes per write.
   double bytes_sent_per_write = 0;
   double syncs_per_write = 0;  ///< The disk syncs per write.
-  /// The CPU time per write in microseconds, or nullopt in a simulated run.
-  std::optional<double> cpu_us_per_write = {};
 
   /// Sets each field to the maximum of the field's values in this object and in `other`.
   void merge_max(const resource_usage& other);
@@ -121,7 +117,7 @@ struct run_record {
   std::vector<std::string> keys;  ///< The record keys, by key index.
   /// The duration of the run's fault plan, which is the schedule of injected faults.
   duration length{0};
-  /// The disk, memory, network and CPU usage of the cluster. The fields keep their defaults unless
+  /// The disk, memory and network usage of the cluster. The fields keep their defaults unless
   /// the run measured resource usage.
   resource_usage usage;
 };
@@ -173,7 +169,7 @@ struct results {
   /// The number of acknowledged writes that a later acknowledged write to the same record did not
   /// observe. Either two nodes accepted writes concurrently, or the earlier write was lost.
   std::uint64_t conflicts = 0;
-  /// The disk, memory, network and CPU usage of the cluster with these failover and replication
+  /// The disk, memory and network usage of the cluster with these failover and replication
   /// patterns.
   resource_usage usage;
 

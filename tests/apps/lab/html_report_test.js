@@ -15,13 +15,13 @@ function rowOf(name) {
   const run = {names: ['a'], nodes: roles.map((role, i) => [0, role, i, i + 1]), lostCount: 0, lost: [], steps: [[9], [], [], [], [1], [1]]};
   const label = {name, description: ''};
   return {name, replication: label, failover: label, stateful: true, all: results, plans: [results], runs: [run],
-          cost: {nodes: 1, disk: 0, memory: 0, sent: 0, syncs: null, cpu: null}};
+          cost: {nodes: 1, disk: 0, memory: 0, sent: 0, syncs: 0}};
 }
 
 const elements = {};
 vm.runInNewContext(read('page.js'), {
-  parts: [{name: '', latencyTarget: 100, setup: '', terms: [], rows: [rowOf('x'), rowOf('y')],
-           plans: [{name: 'plan', description: '', length: roles.length, faults: []}]}],
+  report: {latencyTarget: 100, setup: '', terms: [], rows: [rowOf('x'), rowOf('y')],
+           plans: [{name: 'plan', description: '', length: roles.length, faults: []}]},
   document: {getElementById: id => elements[id] = elements[id] || {clientWidth: 800, addEventListener() {}}},
   innerWidth: 800,
   addEventListener() {},

@@ -1,7 +1,6 @@
 #pragma once
-/// The interface through which the clients of `lab compare` reach the nodes, either in a simulated
-/// cluster or over real sockets. Both modes use the same client code, so the results are
-/// comparable.
+/// The interface through which the clients of `lab compare` reach the nodes of a simulated cluster.
+/// The tests of the clients implement it with scripted replies.
 ///
 /// A transport is not thread-safe. Callbacks run only inside run_until(), never inside the call
 /// that registers the callback.

@@ -36,8 +36,6 @@ void load_generator::start() {
     schedule_next(i, started_at_ + options_.interval * i / options_.count);
 }
 
-/// Schedules the client's next request for `due`. A request that became due while the thread was
-/// busy is sent late rather than skipped, which avoids coordinated omission.
 void load_generator::schedule_next(std::uint32_t client, duration due) {
   transport_.after(std::max(due - transport_.now(), duration{0}), [this, client, due] {
     if (stopped_) return;

@@ -17,8 +17,7 @@ const std::vector<column_info>& column_descriptions() {
       {"duplicated", "writes that were executed more than once"},
       {"conflicts", "acknowledged writes that a later write to the same record did not observe"},
       {"disk", "disk space of records, logs and preallocated files, summed over all nodes"},
-      {"memory",
-       "memory of the records (simulated) or of the processes (real), summed over all nodes"},
+      {"memory", "memory of the records, summed over all nodes"},
       {"sent, syncs", "bytes sent between nodes and disk syncs per write, without faults"},
   };
   return all;

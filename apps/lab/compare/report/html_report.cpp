@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
 #include <string_view>
 
 namespace understudy::compare {
@@ -53,12 +52,9 @@ std::string json_of(const results& value) {
 }
 
 std::string json_of(const resource_usage& value) {
-  const auto measured = [](const std::optional<double>& metric) {
-    return metric ? fmt::format("{:.3f}", *metric) : "null";
-  };
-  return fmt::format("{{nodes:{},disk:{},memory:{},sent:{:.1f},syncs:{:.3f},cpu:{}}}", value.nodes,
+  return fmt::format("{{nodes:{},disk:{},memory:{},sent:{:.1f},syncs:{:.3f}}}", value.nodes,
                      value.disk_bytes, value.memory_bytes, value.bytes_sent_per_write,
-                     value.syncs_per_write, measured(value.cpu_us_per_write));
+                     value.syncs_per_write);
 }
 
 /// The outcomes and latencies of the requests that started in one time bucket. `median` and
@@ -145,8 +141,7 @@ std::string json_of(const labeled_choice& value) {
          "}";
 }
 
-std::string json_of(const report_section& section) {
-  const auto& result = *section.result;
+std::string json_of(const comparison& result, const std::string& setup_text) {
   std::string plans;
   for (std::size_t i = 0; i < result.fault_plans.size(); ++i)
     plans +=
@@ -165,9 +160,8 @@ std::string json_of(const report_section& section) {
   const auto terms = json_array(column_descriptions(), [](const column_info& each) {
     return "[" + json_string(each.name) + "," + json_string(each.description) + "]";
   });
-  return fmt::format("{{name:{},latencyTarget:{:.0f},setup:{},terms:{},\nplans:[{}],\nrows:{}}}",
-                     json_string(section.name), to_ms(result.latency_target),
-                     json_string(section.setup_text), terms, plans, rows);
+  return fmt::format("{{latencyTarget:{:.0f},setup:{},terms:{},\nplans:[{}],\nrows:{}}}",
+                     to_ms(result.latency_target), json_string(setup_text), terms, plans, rows);
 }
 
 void replace_placeholder(std::string& page, std::string_view placeholder, std::string_view text) {
@@ -176,12 +170,10 @@ void replace_placeholder(std::string& page, std::string_view placeholder, std::s
 
 }  // namespace
 
-std::string to_html(const std::vector<report_section>& sections) {
+std::string to_html(const comparison& result, const std::string& setup_text) {
   std::string page{data_file("report/page.html")};
   replace_placeholder(page, "@script@", data_file("report/page.js"));
-  replace_placeholder(page, "@data@", json_array(sections, [](const report_section& each) {
-                        return json_of(each);
-                      }));
+  replace_placeholder(page, "@data@", json_of(result, setup_text));
   replace_placeholder(page, "@style@", data_file("report/page.css"));
   return page;
 }

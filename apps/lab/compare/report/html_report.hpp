@@ -8,20 +8,11 @@
 #include <understudy/lab.hpp>
 
 #include <string>
-#include <vector>
 
 namespace understudy::compare {
 
-/// One comparison in the report. The reader switches between sections with buttons.
-struct report_section {
-  std::string name;        ///< The button label, such as "simulated".
-  std::string setup_text;  ///< A description of the network, disks and machine used for the runs.
-  const comparison* result;
-};
-
-/// Returns the HTML report of `lab compare`, which initially shows the first of `sections`. All
-/// sections must compare the same failover and replication patterns and use the same latency
-/// target.
-std::string to_html(const std::vector<report_section>& sections);
+/// Returns the HTML report of `lab compare`. `setup_text` describes the network, the disks and the
+/// clients of the runs.
+std::string to_html(const comparison& result, const std::string& setup_text);
 
 }  // namespace understudy::compare

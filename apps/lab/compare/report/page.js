@@ -1,9 +1,8 @@
 'use strict';
 // html_report.cpp emits one array per metric, and an empty array for a metric that is always 0.
 // Transpose the data of each run into one array per time bucket.
-for (const run of parts.flatMap(part => part.rows).flatMap(row => row.runs))
+for (const run of report.rows.flatMap(row => row.runs))
   run.steps = Array.from({length: Math.max(1, ...run.steps.map(figure => figure.length))}, (_, i) => run.steps.map(figure => figure[i] || 0));
-let seen = parts[0];
 const by = id => document.getElementById(id);
 const escaped = text => String(text).replace(/[&<>"]/g, c => `&#${c.charCodeAt(0)};`);
 const percent = (part, all) => all ? 100 * part / all : 0;
@@ -19,7 +18,7 @@ const medianOf = f => f.latency[0][0];
 // Returns summary sentences about the best combination without anomalies, the most available
 // combination and the fastest combination.
 function verdict() {
-  const all = seen.rows.filter(row => row.stateful);
+  const all = report.rows.filter(row => row.stateful);
   if (all.length < 2) return '';
   const answered = row => percent(row.all.answered, row.all.requests), median = row => medianOf(row.all);
   const best = (rows, value) => rows.reduce((most, row) => value(row) > value(most) ? row : most);
@@ -45,7 +44,7 @@ const glances = [
 ];
 
 function glanceTable() {
-  const most = glances.map(([, , value]) => Math.max(...seen.rows.map(row => value(row.all))));
+  const most = glances.map(([, , value]) => Math.max(...report.rows.map(row => value(row.all))));
   const bar = (row, [name, unit, value, kind, records], i) => {
     if (records && !row.stateful) return `<td data-label="${name}" class="none">stateless</td>`;
     const now = value(row.all), part = most[i] > 0 ? now / most[i] : 0;
@@ -65,7 +64,7 @@ function glanceTable() {
 const gains = [
   ['Availability', [
     {name: 'answered', unit: '%', value: f => percent(f.answered, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
-    {name: `in ${seen.latencyTarget} ms`, unit: '%', value: f => percent(f.inTime, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
+    {name: `in ${report.latencyTarget} ms`, unit: '%', value: f => percent(f.inTime, f.requests), show: v => v.toFixed(2), worse: v => 100 - v, shade: 'harm'},
     {name: 'longest outage', unit: 's', value: f => f.outage, shade: 'harm'}]],
   ['Consistency', [
     {name: 'writes lost', unit: 'and journaled', value: f => f.lost, show: (v, f) => v ? `${v} <small>${f.journaled === v ? 'all' : f.journaled || 'none'} journaled</small>` : '0', shade: 'harm', records: true},
@@ -80,7 +79,6 @@ const gains = [
     {name: 'disk syncs', unit: 'per write', value: (f, row) => row.cost.syncs, shade: 'price'},
     {name: 'disk', unit: 'KiB', value: (f, row) => row.cost.disk / 1024, show: count, shade: 'price'},
     {name: 'memory', unit: 'KiB', value: (f, row) => row.cost.memory / 1024, show: count, shade: 'price'},
-    {name: 'CPU', unit: 'µs per write', value: (f, row) => row.cost.cpu, show: v => v.toFixed(0), shade: 'price', measured: true},
   ]],
 ];
 
@@ -94,7 +92,6 @@ function cell(column, row, rows) {
   const worse = each => (column.worse || (v => v))(column.value(each.all, each));
   const all = rows.filter(each => !column.records || each.stateful).map(worse);
   const value = column.value(row.all, row);
-  if (value === null) return `<td ${label} class="none">?</td>`;
   const part = shadeOf(worse(row), Math.max(...all), column.shade === 'price' ? Math.min(...all) : 0);
   const look = part > 0 ? ` class="${column.shade}" style="--part:${part}"` : '';
   return `<td ${label}${look}>${(column.show || short)(value, row.all)}</td>`;
@@ -102,27 +99,25 @@ function cell(column, row, rows) {
 
 // Renders one table row per combination, with a heading row for each failover pattern.
 function rowsOf(columns, cells, explained = false) {
-  return seen.rows.map((row, i) => {
-    const {name, description} = row.failover, isNew = i === 0 || seen.rows[i - 1].failover.name !== name;
+  return report.rows.map((row, i) => {
+    const {name, description} = row.failover, isNew = i === 0 || report.rows[i - 1].failover.name !== name;
     return (isNew ? `<tr class="group"><th colspan="${columns + 1}">${escaped(name)} <small>${escaped(description)}</small></th></tr>` : '') +
       `<tr><th>${escaped(row.replication.name)}${explained ? `<small>${escaped(row.replication.description)}</small>` : ''}</th>${cells(row)}</tr>`;
   }).join('');
 }
 
 function gainsTable() {
-  const measured = column => !column.measured || seen.rows.some(row => column.value(row.all, row) !== null);
-  const groups = gains.map(([name, columns]) => [name, columns.filter(measured)]);
-  const all = groups.flatMap(([, columns]) => columns);
-  return `<table><thead><tr class="groups"><th></th>${groups.map(([name, columns]) => `<th colspan="${columns.length}">${name}</th>`).join('')}</tr>` +
+  const all = gains.flatMap(([, columns]) => columns);
+  return `<table><thead><tr class="groups"><th></th>${gains.map(([name, columns]) => `<th colspan="${columns.length}">${name}</th>`).join('')}</tr>` +
     `<tr><th></th>${all.map(column => `<th>${column.name}<small>${column.unit}</small></th>`).join('')}</tr></thead><tbody>` +
-    rowsOf(all.length, row => all.map(column => cell(column, row, seen.rows)).join('')) + '</tbody></table>';
+    rowsOf(all.length, row => all.map(column => cell(column, row, report.rows)).join('')) + '</tbody></table>';
 }
 
 function faultsTable() {
-  const most = Math.max(...seen.rows.flatMap(row => row.plans.map(f => f.outage)));
+  const most = Math.max(...report.rows.flatMap(row => row.plans.map(f => f.outage)));
   const mark = i => i === chosen ? ' chosen' : '';
-  const heads = seen.plans.map((plan, i) => `<th class="${mark(i)}"><button data-plan="${i}">${escaped(plan.name)}</button></th>`);
-  const rows = rowsOf(seen.plans.length, row => row.plans.map((f, i) => {
+  const heads = report.plans.map((plan, i) => `<th class="${mark(i)}"><button data-plan="${i}">${escaped(plan.name)}</button></th>`);
+  const rows = rowsOf(report.plans.length, row => row.plans.map((f, i) => {
     const part = f.outage > 0.1 ? shadeOf(f.outage, most) : 0;
     const lost = f.lost ? `<span class="dot" title="${f.lost} acknowledged writes lost">&#9679;</span> ` : '';
     return `<td data-plan="${i}" class="harm${mark(i)}" style="--part:${part}">${lost}${f.outage.toFixed(2)}</td>`;
@@ -139,15 +134,13 @@ function latencyTable() {
 
 // -- timeline of one run
 
-const answerKinds = [['done', 'answered'], ['slow', `after more than ${seen.latencyTarget} ms`], ['rejected', 'rejected (not executed)'],
+const answerKinds = [['done', 'answered'], ['slow', `after more than ${report.latencyTarget} ms`], ['rejected', 'rejected (not executed)'],
                      ['unknown', 'unknown (possibly executed)']];
 // Each role has a colour of the same name in page.css. 'other' covers the states in which a replica
 // does not serve requests, such as recovering and catching up.
 const roles = ['leader', 'follower', 'candidate', 'replica', 'active', 'passive', 'hung', 'down', 'other'];
-// Maps further role names to the roles in the legend. A killed process that has not exited yet
-// accepts connections but never replies, so the timeline shows the process as hung.
-const sameRole = {ready: 'active', killed: 'hung'};
-const roleOf = name => sameRole[name] || (roles.includes(name) ? name : 'other');
+// A stateless node has the role 'ready', which the legend calls active.
+const roleOf = name => name === 'ready' ? 'active' : roles.includes(name) ? name : 'other';
 const box = (x, y, width, height, fill) =>
   `<rect x="${x.toFixed(1)}" y="${y.toFixed(1)}" width="${Math.max(0.6, width).toFixed(1)}" height="${height.toFixed(1)}" fill="${fill}"/>`;
 const block = (name, fill) => `<span><i style="background:${fill}"></i>${name}</span>`;
@@ -248,7 +241,7 @@ function lostTable(run) {
 const screenWidth = () => Math.max(300, by('runs').clientWidth);
 
 function figureOf(row, i) {
-  const plan = seen.plans[chosen], f = row.plans[chosen], run = row.runs[chosen];
+  const plan = report.plans[chosen], f = row.plans[chosen], run = row.runs[chosen];
   const lost = f.lost ? `, <span class="dot">${plural(f.lost, 'acknowledged write', 'acknowledged writes')} lost</span>, ${f.journaled} journaled` : '';
   return `<figure data-row="${i}"><h3>${escaped(row.name)}</h3>` +
     `${short(percent(f.answered, f.requests))} % answered, longest outage ${f.outage.toFixed(2)} s${lost}` +
@@ -259,14 +252,14 @@ function figureOf(row, i) {
 // lost writes stay expanded.
 function redraw(width) {
   for (const figure of document.querySelectorAll('figure'))
-    figure.querySelector('svg').outerHTML = draw(seen.rows[figure.dataset.row].runs[chosen], seen.plans[chosen], width);
+    figure.querySelector('svg').outerHTML = draw(report.rows[figure.dataset.row].runs[chosen], report.plans[chosen], width);
 }
 
 // Shows the request counts, latencies and node roles for the time under the pointer.
 function showDetails(event) {
   const figure = event.target.closest('figure'), svg = event.target.closest('svg');
   if (!figure || !svg) return;
-  const plan = seen.plans[chosen], run = seen.rows[figure.dataset.row].runs[chosen], shown = svg.getBoundingClientRect();
+  const plan = report.plans[chosen], run = report.rows[figure.dataset.row].runs[chosen], shown = svg.getBoundingClientRect();
   const width = svg.viewBox.baseVal.width, at = layout(run, plan, width);
   const part = ((event.clientX - shown.left) * width / shown.width - at.left) / (at.right - at.left);
   if (part < 0 || part >= 1) return;
@@ -284,43 +277,32 @@ let chosen = 0;
 // Returns the index of the fault plan to show first: the plan with the most lost writes or, on a
 // tie, the most unanswered requests.
 function worstFault() {
-  const harm = i => seen.rows.reduce((sum, row) => sum + 1e6 * row.plans[i].lost + row.plans[i].requests - row.plans[i].answered, 0);
-  return seen.plans.map((_, i) => i).reduce((most, i) => harm(i) > harm(most) ? i : most, 0);
+  const harm = i => report.rows.reduce((sum, row) => sum + 1e6 * row.plans[i].lost + row.plans[i].requests - row.plans[i].answered, 0);
+  return report.plans.map((_, i) => i).reduce((most, i) => harm(i) > harm(most) ? i : most, 0);
 }
 
 function showFault(i) {
   chosen = i;
   by('faults').innerHTML = faultsTable();
-  by('plan').textContent = `${seen.plans[chosen].name}: ${seen.plans[chosen].description}`;
-  by('runs').innerHTML = seen.rows.map(figureOf).join('');
+  by('plan').textContent = `${report.plans[chosen].name}: ${report.plans[chosen].description}`;
+  by('runs').innerHTML = report.rows.map(figureOf).join('');
 }
 
-function showPart(i) {
-  seen = parts[i];
-  by('intro').textContent = `Each row is one combination of failover and replication. All rows ran with the same clients and faults: ` +
-    `${plural(seen.plans.length, 'fault plan', 'fault plans')}, ${plural(seen.rows[0].cost.nodes, 'node', 'nodes')}, ` +
-    `${plural(seen.rows.reduce((sum, row) => sum + row.all.requests, 0), 'request', 'requests')}. Shorter bars are better.`;
-  by('parts').innerHTML = parts.length < 2 ? '' :
-    parts.map((part, at) => `<button data-part="${at}" aria-pressed="${at === i}">${escaped(part.name)}</button>`).join('');
-  by('verdict').innerHTML = verdict();
-  by('glance').innerHTML = glanceTable();
-  by('gains').innerHTML = gainsTable();
-  by('latencies').innerHTML = latencyTable();
-  by('setup').textContent = seen.setup;
-  showFault(worstFault());
-}
-
+by('intro').textContent = `Each row is one combination of failover and replication. All rows ran with the same clients and faults: ` +
+  `${plural(report.plans.length, 'fault plan', 'fault plans')}, ${plural(report.rows[0].cost.nodes, 'node', 'nodes')}, ` +
+  `${plural(report.rows.reduce((sum, row) => sum + row.all.requests, 0), 'request', 'requests')}. Shorter bars are better.`;
+by('verdict').innerHTML = verdict();
+by('glance').innerHTML = glanceTable();
+by('gains').innerHTML = gainsTable();
+by('latencies').innerHTML = latencyTable();
+by('setup').textContent = report.setup;
 by('key').innerHTML = keyOfDrawings();
-by('terms').innerHTML = seen.terms.map(([term, what]) => `<dt>${escaped(term)}</dt><dd>${escaped(what)}</dd>`).join('');
-showPart(0);
+by('terms').innerHTML = report.terms.map(([term, what]) => `<dt>${escaped(term)}</dt><dd>${escaped(what)}</dd>`).join('');
+showFault(worstFault());
 
 by('faults').addEventListener('click', event => {
   const plan = event.target.closest('[data-plan]');
   if (plan) showFault(+plan.dataset.plan);
-});
-by('parts').addEventListener('click', event => {
-  const part = event.target.closest('[data-part]');
-  if (part) showPart(+part.dataset.part);
 });
 by('runs').addEventListener('pointermove', showDetails);
 by('runs').addEventListener('pointerdown', showDetails);

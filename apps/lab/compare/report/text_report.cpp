@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <optional>
 #include <sstream>
 
 namespace understudy::compare {
@@ -88,24 +87,14 @@ std::string latency_table(const comparison& result, std::size_t width) {
   return text;
 }
 
-/// Formats `value` with `digits` decimals, or returns "-" if the value was not measured.
-std::string format_optional(const std::optional<double>& value, int digits) {
-  return value ? fmt::format("{:.{}f}", *value, digits) : "-";
-}
-
 std::string usage_table(const comparison& result, std::size_t width) {
-  const bool cpu = std::ranges::any_of(result.rows, [](const comparison_row& each) {
-    return each.total.usage.cpu_us_per_write.has_value();
-  });
-  auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}{}\n", "resource usage", width,
-                          "nodes", "disk KiB", "memory KiB", "sent/write", "syncs/write",
-                          cpu ? " CPU us/write" : "");
+  auto text = fmt::format("{:{}} {:>5} {:>8} {:>10} {:>10} {:>11}\n", "resource usage", width,
+                          "nodes", "disk KiB", "memory KiB", "sent/write", "syncs/write");
   for (const auto& row : result.rows) {
     const auto& cost = row.total.usage;
-    text += fmt::format("{:{}} {:5} {:8} {:10} {:10.0f} {:11.2f}", row.name, width, cost.nodes,
+    text += fmt::format("{:{}} {:5} {:8} {:10} {:10.0f} {:11.2f}\n", row.name, width, cost.nodes,
                         cost.disk_bytes >> 10u, cost.memory_bytes >> 10u, cost.bytes_sent_per_write,
                         cost.syncs_per_write);
-    text += cpu ? fmt::format(" {:>12}\n", format_optional(cost.cpu_us_per_write, 0)) : "\n";
   }
   return text;
 }

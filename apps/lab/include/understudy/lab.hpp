@@ -3,7 +3,7 @@
 /// and how long clients wait, under a set of faults.
 ///
 /// An experiment runs the same service, workload and faults under every supported combination of
-/// failover and replication. By default the runs are simulated in this process, in virtual time.
+/// failover and replication. The runs are simulated in this process, in virtual time.
 ///
 /// @code
 ///   understudy::compare::workload load;
@@ -32,7 +32,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -141,9 +140,6 @@ struct experiment {
   unsigned jobs = 0;  ///< The number of concurrent runs. 0 means one run per processor.
   /// If set, called with the number of finished runs and the total number of runs.
   std::function<void(std::size_t done, std::size_t total)> progress = {};
-  /// If true, the nodes run as real processes on this machine instead of in a simulation. The
-  /// program's `main` function must call run_as_node() first.
-  bool real_processes = false;
 };
 
 /// The results of one strategy, that is, one combination of failover and replication.
@@ -215,14 +211,7 @@ result<experiment> load_experiment(const std::string& file, const experiment& fa
 /// @throws simulation_failure if a replica violates an invariant, or if the cluster does not reply
 ///   after all faults are healed.
 /// @throws std::invalid_argument if the experiment is invalid.
-/// @throws std::runtime_error if the real processes cannot be run.
 comparison run(const experiment& spec);
-
-/// Runs this process as a cluster node if the lab started the process for that purpose. With
-/// experiment::real_processes, each node is another instance of the same program, so `main` must
-/// call this function first.
-/// @returns the node's exit code, or nullopt if this process is not a node and should continue.
-std::optional<int> run_as_node(int argc, char** argv, const experiment& spec);
 
 /// Runs the command-line interface of `lab compare` for the experiment `spec`.
 /// @returns the exit code of the program.

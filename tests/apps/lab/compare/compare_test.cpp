@@ -228,9 +228,6 @@ TEST(Compare, RejectsAnInvalidExperiment) {
   spec = counters({});
   spec.fault_plans = {};
   EXPECT_THROW(run(spec), std::invalid_argument);
-  spec = counters({});
-  spec.real_processes = true;
-  EXPECT_THROW(run(spec), std::invalid_argument) << "this program does not call run_as_node()";
 }
 
 TEST(Compare, ExplainsWhyAFaultPlanIsInvalid) {

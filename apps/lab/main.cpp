@@ -2,7 +2,6 @@
 #include "apps/lab/check_command.hpp"
 #include "apps/lab/compare/command.hpp"
 #include "apps/lab/notes_service.hpp"
-#include "apps/lab/simulate_command.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -22,7 +21,6 @@ int run(int argc, char** argv) {
       *app.add_subcommand(
           "compare", "Compare failover and replication patterns under the same load and faults"),
       exit_code, lab::notes_experiment());
-  lab::add_simulate_command(app, exit_code);
   lab::add_check_command(app, exit_code);
   try {
     app.parse(argc, argv);

@@ -7,7 +7,7 @@ understudy_test(kv_test LABEL sim FOLDER kv LINK understudy::kv_service understu
 # The comparison with a real redis-server is skipped if redis-server is not installed.
 understudy_test(kv_frontend_test LABEL unit FOLDER kv/frontend LINK understudy::kv_frontend understudy::app ${HIREDIS_LIBRARY}
                 COST 20)
-understudy_test(lab_test LABEL unit FOLDER lab LINK Threads::Threads PROGRAMS lab COST 25)
+understudy_test(lab_test LABEL unit FOLDER lab LINK understudy::checkers PROGRAMS lab COST 25)
 understudy_test(compare_test LABEL sim FOLDER lab/compare LINK understudy::compare understudy::record_counter)
 understudy_test(orders_test LABEL sim FOLDER orders LINK understudy::testkit orders_schemas)
 understudy_test(throttle_test LABEL sim FOLDER throttle LINK understudy::testkit throttle_schemas)

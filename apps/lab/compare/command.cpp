@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <exception>
 #include <fstream>
-#include <functional>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -92,16 +91,30 @@ experiment resolve_experiment(const command_options& args, experiment spec) {
   return spec;
 }
 
+/// Prints a line such as "3 of 20 runs" to standard error. On a terminal, overwrites a single line.
+/// Otherwise prints a new line after each tenth of `total`.
+void print_progress(std::size_t finished, std::size_t total) {
+  const bool terminal = isatty(STDERR_FILENO) == 1;
+  if (!terminal && finished * 10 / total == (finished - 1) * 10 / total) return;
+  std::cerr << (terminal ? "\r" : "") << finished << " of " << total << " runs"
+            << (terminal && finished < total ? "" : "\n");
+}
+
+/// Replaces the contents of `file`. Throws std::invalid_argument if the file cannot be written.
+void write_output(const std::string& file, const std::string& content) {
+  std::ofstream out{file, std::ios::binary};
+  out << content;
+  out.close();
+  if (!out) throw std::invalid_argument{file + ": cannot be written"};
+}
+
 int run_and_report(const command_options& args, const experiment& defaults) {
   auto spec = resolve_experiment(args, defaults);
   // Check early that the report file is writable. Append mode preserves an existing report until
   // the new report is ready.
   if (!args.html.empty() && !std::ofstream{args.html, std::ios::app})
     throw std::invalid_argument{args.html + ": cannot be written"};
-  if (!spec.progress)
-    spec.progress = [](std::size_t finished, std::size_t total) {
-      print_progress(finished, total, "runs");
-    };
+  if (!spec.progress) spec.progress = print_progress;
   const auto result = run(spec);
   std::cout << to_text(result) << std::flush;
   if (!args.html.empty())
@@ -131,30 +144,6 @@ std::string footer() {
 }
 
 }  // namespace
-
-int exit_code_of(const std::function<int()>& work) {
-  try {
-    return work();
-  } catch (const std::invalid_argument& e) {
-    return usage_error(e.what());
-  } catch (const std::exception& e) {
-    return report_failure(e.what());
-  }
-}
-
-void print_progress(std::uint64_t finished, std::uint64_t total, const std::string& suffix) {
-  const bool terminal = isatty(STDERR_FILENO) == 1;
-  if (!terminal && finished * 10 / total == (finished - 1) * 10 / total) return;
-  std::cerr << (terminal ? "\r" : "") << finished << " of " << total << " " << suffix
-            << (terminal && finished < total ? "" : "\n");
-}
-
-void write_output(const std::string& file, const std::string& content) {
-  std::ofstream out{file, std::ios::binary};
-  out << content;
-  out.close();
-  if (!out) throw std::invalid_argument{file + ": cannot be written"};
-}
 
 void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
   const auto args = std::make_shared<command_options>();
@@ -190,7 +179,13 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
       "Also write an HTML report with timelines, faults and lost writes to this file");
   command.footer(footer());
   command.callback([args, &exit_code, spec] {
-    exit_code = exit_code_of([&] { return run_and_report(*args, spec); });
+    try {
+      exit_code = run_and_report(*args, spec);
+    } catch (const std::invalid_argument& e) {
+      exit_code = usage_error(e.what());
+    } catch (const std::exception& e) {
+      exit_code = report_failure(e.what());
+    }
   });
 }
 

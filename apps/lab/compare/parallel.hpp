@@ -1,6 +1,6 @@
 #pragma once
-/// Spreads independent runs over threads. `lab compare` and `lab simulate` give each run its own
-/// cluster, so the runs share only the table of results.
+/// Spreads independent runs over threads. Each run of `lab compare` has its own cluster, so the
+/// runs share only the table of results.
 
 #include <algorithm>
 #include <atomic>

@@ -1,5 +1,7 @@
 // Runs `lab check` as a child process and checks the output and the exit code for linearizable,
 // non-linearizable and malformed histories.
+#include <understudy/checkers.hpp>
+
 #include "tests/apps/lab/lab_program.hpp"
 
 #include <gmock/gmock.h>
@@ -38,6 +40,33 @@ TEST_F(lab_check, ExitsWith1AndExplainsAViolation) {
   EXPECT_EQ(ran.out, "linearizable: false\n");
   EXPECT_THAT(ran.errors, HasSubstr("key \"x\""));
   EXPECT_THAT(ran.errors, HasSubstr("process 1, lines 3-4: read() -> null"));
+}
+
+TEST_F(lab_check, ChecksAHistoryThatATestHasSaved) {
+  namespace checkers = understudy::checkers;
+  using enum checkers::operation_outcome;
+  const auto check_with_last_read = [&](std::int64_t last_read) {
+    checkers::history h;
+    const auto write = [&](std::int64_t value) {
+      return h.invoke({.process = 1, .f = "write", .key = "x", .input = value, .expected = {}});
+    };
+    h.complete(write(1), {.outcome = failed});
+    h.complete(write(2), {.outcome = open});
+    const auto cas = h.invoke({.process = 2,
+                               .f = "cas",
+                               .key = "x",
+                               .input = std::int64_t{3},
+                               .expected = std::int64_t{2}});
+    h.complete(cas, {.outcome = done});
+    const auto read =
+        h.invoke({.process = 2, .f = "read", .key = "x", .input = {}, .expected = {}});
+    h.complete(read, {.outcome = done, .output = last_read});
+    std::ostringstream text;
+    EXPECT_TRUE(checkers::write_history(text, h));
+    return check(text.str()).out;
+  };
+  EXPECT_EQ(check_with_last_read(3), "linearizable: true\n");
+  EXPECT_EQ(check_with_last_read(1), "linearizable: false\n");
 }
 
 std::vector<std::string> hostile_files() {

@@ -130,6 +130,14 @@ TEST_F(lab_compare, WritesASelfContainedHtmlReport) {
   EXPECT_THAT(text, HasSubstr("leader-follower async"));
 }
 
+TEST_F(lab_compare, EscapesThePlansDescriptionInTheHtmlReport) {
+  const auto plan = file("# </script>\"\nlength = \"1s\"\n");
+  const auto page = folder_ + "page.html";
+  ASSERT_EQ(run("compare --only stateless --plan " + plan + " --html " + page).exit_code, 0);
+  EXPECT_THAT(contents_of(page), HasSubstr(R"("\u003c/script\u003e\u0022")"));
+  std::remove(page.c_str());
+}
+
 TEST_F(lab_compare, RejectsInvalidFaultsPlansAndFilters) {
   auto result = run("compare --faults leader-smiles");
   EXPECT_EQ(result.exit_code, 2);

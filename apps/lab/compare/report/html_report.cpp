@@ -1,6 +1,5 @@
 #include "apps/lab/compare/report/html_report.hpp"
 
-#include "actors/testkit/trace_page.hpp"
 #include "apps/lab/compare/data_file.hpp"
 #include "apps/lab/compare/report/columns.hpp"
 #include "apps/lab/compare/report/units.hpp"
@@ -20,10 +19,15 @@ constexpr std::size_t lost_shown_max = 100;
 /// Quotes `text` as a JSON string that is safe inside an HTML script element. Replaces DEL and
 /// non-ASCII bytes with "?".
 std::string json_string(std::string_view text) {
-  std::string ascii{text};
-  std::ranges::replace_if(
-      ascii, [](unsigned char byte) { return byte >= 0x7f; }, '?');
-  return script_json_string(ascii);
+  std::string json = "\"";
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' || byte < 0x20)
+      json += fmt::format("\\u{:04x}", byte);
+    else
+      json += byte < 0x7f ? c : '?';
+  }
+  return json + '"';
 }
 
 template <class List, class Write>

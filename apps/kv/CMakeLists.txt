@@ -2,9 +2,8 @@ understudy_schemas(TARGET kv_schemas FILES kv.capnp)
 
 # The kv service and the Redis protocol, without actors or sockets.
 file(GLOB_RECURSE service_sources CONFIGURE_DEPENDS
-     commands/*.cpp frontend/local/*.cpp frontend/protocol/*.cpp resp/*.cpp scripts/*.cpp scans/*.cpp)
-understudy_library(kv_service SOURCES ${service_sources} LINK kv_schemas understudy::runtime
-                   LINK_PRIVATE OpenSSL::Crypto)
+     commands/*.cpp frontend/local/*.cpp frontend/protocol/*.cpp resp/*.cpp scans/*.cpp)
+understudy_library(kv_service SOURCES ${service_sources} LINK kv_schemas understudy::runtime)
 
 # The Redis frontend, which contains the actor that owns the client sockets.
 file(GLOB frontend_sources CONFIGURE_DEPENDS frontend/*.cpp)

@@ -24,10 +24,6 @@ inline constexpr char no_such_key[] = "ERR no such key";
 inline constexpr char too_long[] = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 inline constexpr char reply_too_long[] =
     "ERR the reply would exceed 33554432 bytes: ask for fewer keys, or use SCAN or GETRANGE";
-inline constexpr char no_lua[] =
-    "ERR kv runs no Lua: only the scripts of common lock and rate limit libraries are supported. "
-    "Use WATCH, MULTI and EXEC";
-inline constexpr char no_script[] = "NOSCRIPT No matching script. Please use EVAL.";
 inline constexpr char loading[] =
     "LOADING this node is still reading its data from the disk; the command was not executed";
 inline constexpr char unreadable[] = "ERR the command was executed but its reply cannot be read";

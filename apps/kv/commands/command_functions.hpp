@@ -58,20 +58,11 @@ void persist(command_context& c);
 // Transaction commands (commands_transaction.cpp)
 void watch(command_context& c);
 
-// Script commands (commands_scripts.cpp)
-void eval(command_context& c);
-void evalsha(command_context& c);
-
 // Commands on the whole keyspace (commands_scan.cpp)
 void keys(command_context& c);
 void scan(command_context& c);
 void dbsize(command_context& c);
 void randomkey(command_context& c);
 void flush(command_context& c);
-
-/// Adds `amount` to the counter `key` as INCRBY does, and returns the new value. On failure, sets
-/// an error reply and returns nullopt.
-std::optional<std::int64_t> add_to_counter(command_context& c, std::string_view key,
-                                           std::int64_t amount);
 
 }  // namespace kv::run

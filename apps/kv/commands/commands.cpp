@@ -1,7 +1,6 @@
 #include "apps/kv/commands/commands.hpp"
 
 #include "apps/kv/commands/command_functions.hpp"
-#include "apps/kv/commands/numbers.hpp"
 #include "apps/kv/commands/routing.hpp"
 #include "apps/kv/scans/expiry_sweep.hpp"
 #include "apps/kv/scans/key_scan.hpp"
@@ -76,11 +75,6 @@ constexpr command command_table[] = {
     {"persist", 2, run::persist, write_fast, 1, 1, 1, "2.2.0", "Removes the expiry"},
     {"watch", -2, run::watch, command::fast | command::not_queued, 1, -1, 1, "2.2.0",
      "Aborts the next EXEC if a key changes"},
-    {"eval", -3, run::eval, command::write | command::counted_keys, 3, 3, 1, "2.6.0",
-     "Runs a supported script"},
-    {"evalsha", -3, run::evalsha, command::write | command::counted_keys, 3, 3, 1, "2.6.0",
-     "Runs a script by its SHA-1"},
-    {"script", -2, nullptr, 0, 0, 0, 0, "2.6.0", "Loads or checks supported scripts"},
     {"keys", 2, run::keys, command::readonly | command::full_scan, 0, 0, 0, "1.0.0",
      "Finds keys by pattern"},
     {"scan", -2, run::scan, command::readonly | command::partial_scan, 0, 0, 0, "2.8.0",
@@ -205,15 +199,13 @@ std::string_view destructive_name(Command::Reader request) {
   return spec != nullptr && is_destructive(*spec) ? spec->name : std::string_view{};
 }
 
-}  // namespace
-
-int command::last_key_index(std::span<const std::string_view> arguments) const {
-  const auto count = static_cast<int>(arguments.size());
-  if ((flags & counted_keys) == 0) return last_key < 0 ? count + last_key : last_key;
-  const auto keys = parse_integer(arguments[static_cast<std::size_t>(first_key) - 1]);
-  return !keys || *keys < 0 || *keys > count - first_key ? first_key - 1
-                                                         : first_key + static_cast<int>(*keys) - 1;
+bool is_scripting_command(std::string_view name) {
+  constexpr std::string_view names[] = {"EVAL",   "EVAL_RO", "EVALSHA",  "EVALSHA_RO",
+                                        "SCRIPT", "FCALL",   "FCALL_RO", "FUNCTION"};
+  return std::ranges::any_of(names, [&](auto each) { return equals_ignore_case(name, each); });
 }
+
+}  // namespace
 
 std::span<const command> commands() {
   return command_table;
@@ -239,6 +231,8 @@ std::string wrong_arity_text(std::string_view command_name) {
 }
 
 std::string unknown_command_text(std::span<const std::string_view> arguments) {
+  if (is_scripting_command(arguments[0]))
+    return "ERR kv runs no scripts: use WATCH, MULTI and EXEC instead";
   constexpr std::size_t shown_max = 128;
   // Redis prints C strings: what follows a zero byte is not shown.
   auto truncate = [](std::string_view text, std::size_t max) {

@@ -39,7 +39,6 @@ struct command {
   ///   batch of commands after this command.
   /// - `not_queued`: the command runs immediately even after MULTI, and is never part of a
   ///   transaction.
-  /// - `counted_keys`: the argument before the first key is the number of keys.
   enum flag : unsigned {
     readonly = 1,
     write = 2,
@@ -48,7 +47,6 @@ struct command {
     full_scan = 16,
     partial_scan = 32,
     not_queued = 64,
-    counted_keys = 128,
   };
 
   std::string_view name;  ///< The command name, in lower case.
@@ -67,9 +65,11 @@ struct command {
     const auto count = static_cast<std::int64_t>(arguments);
     return arity >= 0 ? count == arity : count >= -arity;
   }
-  /// Returns the index of the last key in `arguments`, whose count must be valid for the command. A
-  /// command without keys yields an index below `first_key`, or 0 if `first_key` is 0.
-  int last_key_index(std::span<const std::string_view> arguments) const;
+  /// Returns the index of the last key in `arguments`, whose count must be valid for the command,
+  /// or 0 if the command has no keys.
+  int last_key_index(std::span<const std::string_view> arguments) const {
+    return last_key < 0 ? static_cast<int>(arguments.size()) + last_key : last_key;
+  }
 };
 
 std::span<const command> commands();
@@ -83,6 +83,8 @@ inline bool is_destructive(const command& spec) {
 }
 
 std::string wrong_arity_text(std::string_view command_name);
+/// Returns the error for a command that is not in the table. For EVAL and the other scripting
+/// commands, the error names the alternative.
 std::string unknown_command_text(std::span<const std::string_view> arguments);
 
 /// Returns the service "kv", which executes Command and Transaction requests on Value records and

@@ -20,20 +20,13 @@ void update_in_place(understudy::record<Value>& record, std::string_view value) 
 }
 
 void increment_by(command_context& c, std::int64_t amount) {
-  if (const auto after = add_to_counter(c, c.argument(1), amount)) c.integer(*after);
-}
-
-}  // namespace
-
-std::optional<std::int64_t> add_to_counter(command_context& c, std::string_view key,
-                                           std::int64_t amount) {
+  const auto key = c.argument(1);
   auto* old = c.find(key);
   const auto before = old != nullptr ? parse_integer(value_of(*old)) : 0;
   std::int64_t after = 0;
-  if (!before || __builtin_add_overflow(*before, amount, &after)) {
-    c.error(before ? "ERR increment or decrement would overflow" : text::not_integer);
-    return std::nullopt;
-  }
+  if (!before) return c.error(text::not_integer);
+  if (__builtin_add_overflow(*before, amount, &after))
+    return c.error("ERR increment or decrement would overflow");
   auto& record = c.records[key];
   const bool has_expired = old == nullptr && record.exists();
   if (has_expired && !parse_integer(value_of(record))) {  // An edit would copy the old value.
@@ -43,8 +36,10 @@ std::optional<std::int64_t> add_to_counter(command_context& c, std::string_view 
     if (has_expired) record.edit().setExpiresAtMillis(no_expiry);
     update_in_place(record, std::to_string(after));
   }
-  return after;
+  c.integer(after);
 }
+
+}  // namespace
 
 void incr(command_context& c) {
   increment_by(c, 1);

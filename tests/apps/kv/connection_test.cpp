@@ -377,12 +377,12 @@ TEST(RedisLogin, EnforcesRolesAndPrefixes) {
   login_driver c;
   c.run("AUTH " + c.secret_of("bob"));
   for (const std::string line : {"GET k", "WATCH k", "KEYS *"}) EXPECT_EQ(c.run(line), "submitted");
-  for (const std::string line : {"SET k v", "GETEX k", "FLUSHALL", "EVALSHA x 1 k", "ACL USERS"})
+  for (const std::string line : {"SET k v", "GETEX k", "FLUSHALL", "ACL USERS"})
     EXPECT_THAT(c.run(line), testing::StartsWith("-NOPERM")) << line;
   c.run("AUTH " + c.secret_of("shop"));
   EXPECT_EQ(c.run("MSET s:1 k s:2 k"), "submitted");
   for (const std::string line : {"GET s", "MSET s:1 v k v", "RENAME s:1 k", "COPY k s:1", "WATCH k",
-                                 "EVALSHA x 2 s:1 k", "SCAN 0", "DBSIZE", "CLIENT LIST"})
+                                 "SCAN 0", "DBSIZE", "CLIENT LIST"})
     EXPECT_THAT(c.run(line), testing::StartsWith("-NOPERM")) << line;
   c.run("MULTI");
   EXPECT_THAT(c.run("EXEC"), testing::StartsWith("-NOPERM")) << "bob has watched k";

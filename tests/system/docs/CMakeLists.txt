@@ -20,7 +20,7 @@ endif()
 # namespaces.
 foreach(page README start/first-service start/lab write/actors write/testing patterns/active-active patterns/active-passive patterns/conflicts
              patterns/dns patterns/leader-follower patterns/leaderless patterns/singleton operate/backup operate/deploy
-             operate/monitoring operate/scaling operate/security)
+             operate/monitoring operate/scaling operate/security reference/redis)
   set(file docs/${page}.md)
   if(page STREQUAL README)
     set(file README.md)

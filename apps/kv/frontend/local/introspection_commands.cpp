@@ -11,12 +11,10 @@ namespace {
 using kv::command;
 
 void write_flags(const command& spec, resp_writer& writer) {
-  constexpr std::pair<unsigned, std::string_view> names[] = {
-      {command::readonly, "readonly"},
-      {command::write, "write"},
-      {command::denyoom, "denyoom"},
-      {command::fast, "fast"},
-      {command::counted_keys, "movablekeys"}};
+  constexpr std::pair<unsigned, std::string_view> names[] = {{command::readonly, "readonly"},
+                                                             {command::write, "write"},
+                                                             {command::denyoom, "denyoom"},
+                                                             {command::fast, "fast"}};
   std::size_t count = 0;
   for (auto [flag, name] : names) count += (spec.flags & flag) != 0;
   writer.set(count);

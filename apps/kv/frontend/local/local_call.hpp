@@ -45,8 +45,6 @@ void command(local_call& c);
 // login_commands.cpp
 void auth(local_call& c);
 void acl(local_call& c);
-// script_commands.cpp
-void script(local_call& c);
 // server_commands.cpp
 void config(local_call& c);
 }  // namespace local_commands

@@ -80,7 +80,6 @@ constexpr local_command_entry local_command_table[] = {
     {"multi", multi},
     {"discard", discard},
     {"unwatch", unwatch},
-    {"script", local_commands::script},
 };
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include "apps/kv/commands/commands.hpp"
 #include "apps/kv/frontend/protocol/session.hpp"
 #include "apps/kv/resp/resp_writer.hpp"
-#include "apps/kv/scripts/known_scripts.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -41,7 +40,6 @@ struct server_info {
   understudy::read_policy default_reads;
   bool leaderless = false;  ///< See redis_options::leaderless.
   bool loading = false;     ///< The node is still loading its data and rejects commands on keys.
-  std::shared_ptr<script_cache> scripts = std::make_shared<script_cache>();
   std::function<understudy::time_point()> now = [] { return understudy::time_point{}; };
   /// The time for the local commands of one client, after which the other clients have their turn.
   understudy::duration local_turn = std::chrono::milliseconds{5};

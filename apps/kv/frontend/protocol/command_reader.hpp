@@ -24,8 +24,8 @@ class command_reader {
   /// `unauthenticated` selects the limits for a client that must still log in.
   resp_parser::result next(bool unauthenticated);
 
-  /// Returns the arguments of the last command. The caller may replace them.
-  std::span<std::string_view> arguments() { return arguments_; }
+  /// Returns the arguments of the last command.
+  std::span<const std::string_view> arguments() const { return arguments_; }
   /// Returns the number of bytes that the last next() consumed.
   std::size_t consumed_bytes() const { return parser_.consumed(); }
   /// Returns the error reply after next() has failed.

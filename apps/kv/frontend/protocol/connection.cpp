@@ -156,8 +156,6 @@ bool connection::dispatch_valid(const command& spec, const server_info& server,
     reject(server, rejected_setting_error(session_.rejected_settings));
   } else if (needs_service && server.loading) {
     reject(server, text::loading, understudy::request_result::unavailable);
-  } else if ((spec.flags & command::counted_keys) != 0 && !resolve_script(spec, server)) {
-    return true;
   } else if (session_.open_transaction && !bypasses_transaction) {
     add_to_transaction(spec, server);
   } else if (needs_service) {
@@ -223,22 +221,6 @@ void connection::release_watch_keys() {
 bool connection::dispatch_info(const server_info& server, const submit_function& submit) {
   pending_info_ = local_info_text(reader_.arguments(), session_, server);
   return !submit_command({.is_info = true, .read_only = true}, submit);
-}
-
-/// Rewrites EVAL and EVALSHA to EVALSHA with the canonical digest, which every node knows.
-/// Rejects an unknown script and returns false, so that no transaction is executed partially.
-bool connection::resolve_script(const command& spec, const server_info& server) {
-  const auto arguments = reader_.arguments();
-  const bool has_source = spec.name == "eval";
-  const auto* script =
-      has_source ? server.scripts->add(arguments[1]) : server.scripts->find(arguments[1]);
-  if (script == nullptr) {
-    reject(server, has_source ? text::no_lua : text::no_script);
-    return false;
-  }
-  arguments[0] = "EVALSHA";
-  arguments[1] = script->digest;
-  return true;
 }
 
 /// Returns false if `submit` returned an error, which is then the reply.

@@ -111,7 +111,6 @@ class connection {
   void demand_login(const server_info& server);
   bool authorize(const command& spec, const server_info& server);
   void limit_unauthenticated(const server_info& server, std::size_t reply_bytes);
-  bool resolve_script(const command& spec, const server_info& server);
   bool submit_command(reply_context context, const submit_function& submit);
   void release_watch_keys();
   void record_watch_revisions(Reply::Reader reply, resp_writer& writer);

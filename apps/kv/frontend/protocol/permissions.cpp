@@ -26,10 +26,9 @@ bool is_operator_command(const command& spec, std::span<const std::string_view> 
 std::string permission_error(const understudy::user& rights, const command& spec,
                              std::span<const std::string_view> arguments) {
   if (needs_no_login(spec)) return {};
-  // These commands access no keys, but reveal or change the state of other users' connections.
+  // CLIENT LIST accesses no keys, but reveals the state of other users' connections.
   const bool lists_clients = spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
-  const bool clears_scripts = spec.name == "script" && equals_ignore_case(arguments[1], "FLUSH");
-  const bool writes = (spec.flags & command::write) != 0 || clears_scripts;
+  const bool writes = (spec.flags & command::write) != 0;
   const auto needed = is_operator_command(spec, arguments) ? user_role::operate
                       : writes                             ? user_role::write
                                                            : user_role::read;
@@ -41,7 +40,7 @@ std::string permission_error(const understudy::user& rights, const command& spec
   if (rights.role < needed) return refusal(std::string{"the role "} + name_of(needed));
   if (spec.first_key != 0)
     return rights.allows(needed, key_set_of(arguments)) ? "" : key_permission_error;
-  if (spec.run != nullptr || lists_clients || clears_scripts) return refusal("access to all keys");
+  if (spec.run != nullptr || lists_clients) return refusal("access to all keys");
   return {};
 }
 

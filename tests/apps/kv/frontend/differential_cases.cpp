@@ -103,9 +103,9 @@ const std::vector<std::string>& random_words() {
 }
 
 bool is_comparable_in_random_test(std::string_view command) {
-  constexpr std::string_view excluded[] = {"ttl",      "pttl", "expire", "pexpire",   "keys",
-                                           "setex",    "scan", "psetex", "randomkey", "flushdb",
-                                           "flushall", "eval", "evalsha"};
+  constexpr std::string_view excluded[] = {"ttl",       "pttl",    "expire",  "pexpire",
+                                           "keys",      "setex",   "scan",    "psetex",
+                                           "randomkey", "flushdb", "flushall"};
   return std::find(std::begin(excluded), std::end(excluded), command) == std::end(excluded);
 }
 

@@ -1,4 +1,4 @@
-// Differential test cases for generic key commands, key scans and lock scripts.
+// Differential test cases for generic key commands and key scans.
 #include "tests/apps/kv/frontend/case_groups.hpp"
 
 namespace kv::test {
@@ -138,45 +138,10 @@ const command_list scans = {
     {"GET", "expired"},
 };
 
-const std::string release =
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 "
-    "end";
-const std::string renew =
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) "
-    "else return 0 end";
-
-const command_list scripts = {
-    {"EVALSHA", std::string(40, 'a'), "1", "lock", "mine"},
-    {"SET", "lock", "mine"},
-    {"EVAL", renew, "1", "lock", "yours", "100000000"},
-    {"EVAL", renew, "1", "lock", "mine", "100000000"},
-    {"EVAL", renew, "1", "none", "mine", "100000000"},
-    {"PERSIST", "lock"},
-    {"EVAL", renew, "1", "lock", "mine", "-1"},
-    {"GET", "lock"},
-    {"SET", "lock", "mine"},
-    {"EVAL", release, "1", "lock", "yours"},
-    {"EVAL", release, "1", "lock", "mine"},
-    {"eval", release, "1", "lock", "mine"},
-    {"EVAL", release},
-    {"EVAL", release, "x", "lock"},
-    {"EVAL", release, "-1", "lock"},
-    {"EVAL", release, "2", "lock"},
-    {"SCRIPT", "LOAD", release},
-    {"SCRIPT", "EXISTS", std::string(40, 'a'), "x"},
-    {"SCRIPT", "EXISTS"},
-    {"SCRIPT", "FLUSH", "x"},
-    {"SCRIPT", "FLUSH", "SYNC"},
-    {"SCRIPT", "NOPE"},
-    {"SCRIPT"},
-    {"COMMAND", "GETKEYS", "EVAL", release, "2", "a", "b", "c"},
-    {"COMMAND", "GETKEYS", "EVAL", release, "0", "a"},
-};
-
 }  // namespace
 
 const command_list& key_cases() {
-  static const auto all = joined({&keys, &scans, &scripts});
+  static const auto all = joined({&keys, &scans});
   return all;
 }
 

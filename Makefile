@@ -19,7 +19,7 @@ PROGRAMS = kv auction orders chat counter embedded tags throttle workers guard b
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
   libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libldns-dev libssl-dev libcurl4-openssl-dev libcpp-httplib-dev libjs-chart.js redis-tools
-PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
+PACKAGES = $(RUN_PACKAGES) libgtest-dev libgmock-dev librapidcheck-dev libhiredis-dev bind9-dnsutils redis-server \
   curl openssl procps iproute2 iputils-ping nftables libcap2-bin clang libclang-rt-dev clang-tidy clang-format lld doxygen \
   python3 python3-jsonschema chromium chromium-driver nginx-light strace unbound
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
@@ -193,13 +193,13 @@ format: deps
 	@$(SOURCES) | xargs clang-format -i
 
 # clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC,
-# and the starter, race and the package test because they compile only against an installation. A source file includes its own
+# and the starter and the package test because they compile only against an installation. A source file includes its own
 # header first. The last command parses each other header of the product alone, with an arbitrary check, because
 # clang-tidy refuses to run without one.
 tidy: deps
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DCMAKE_BUILD_TYPE=RelWithDebInfo -DUNDERSTUDY_GROUPS=OFF >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/bench/entity/race' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
+	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
 	@git ls-files '*.hpp' ':!apps/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
 	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
 

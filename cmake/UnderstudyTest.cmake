@@ -101,14 +101,8 @@ function(understudy_test_program name)
 endfunction()
 
 # understudy_benchmark(name SOURCES ... LINK ...)
-# Creates a benchmark executable if UNDERSTUDY_BENCHMARKS is set, as `make benchmarks` does.
-if(UNDERSTUDY_BENCHMARKS)
-  find_package(benchmark REQUIRED)
-endif()
+# Creates an executable in the directory bench.
 function(understudy_benchmark name)
-  if(NOT UNDERSTUDY_BENCHMARKS)
-    return()
-  endif()
   cmake_parse_arguments(arg "" "" "SOURCES;LINK" ${ARGN})
   understudy_executable(${name} SOURCES ${arg_SOURCES} LINK ${arg_LINK} OpenSSL::SSL)
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bench)

@@ -68,14 +68,6 @@ class redis_client {
     if (size > 0) queued_.append(encoded, static_cast<std::size_t>(size));
     ::redisFreeCommand(encoded);
   }
-  /// Sends a RESP-encoded command immediately. Avoids encoding a large command again for each send.
-  void send_encoded(std::string_view bytes) {
-    while (connected() && !bytes.empty()) {
-      const auto sent = stream_.send(bytes.data(), bytes.size());
-      if (sent <= 0) return context_.reset();
-      bytes.remove_prefix(static_cast<std::size_t>(sent));
-    }
-  }
   response receive() {
     if (!connected()) return {};
     void* got = nullptr;
@@ -95,7 +87,12 @@ class redis_client {
  private:
   /// Sends the queued commands, and passes the next received bytes to the parser of hiredis.
   void exchange_bytes() {
-    send_encoded(std::exchange(queued_, {}));
+    const auto commands = std::exchange(queued_, {});
+    for (std::string_view rest = commands; connected() && !rest.empty();) {
+      const auto sent = stream_.send(rest.data(), rest.size());
+      if (sent <= 0) return context_.reset();
+      rest.remove_prefix(static_cast<std::size_t>(sent));
+    }
     char part[16384];
     const auto size = connected() ? stream_.receive(part, sizeof part) : 0;
     if (size <= 0) return context_.reset();

@@ -1,6 +1,4 @@
 # The program is not in the directory bench, because only report.py runs it.
-if(UNDERSTUDY_BENCHMARKS)
-  understudy_schemas(TARGET actor_calls_schemas FILES actor_calls.capnp)
-  understudy_executable(actor_calls SOURCES actor_calls.cpp LINK understudy::app actor_calls_schemas)
-  set_target_properties(actor_calls PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
-endif()
+understudy_schemas(TARGET actor_calls_schemas FILES actor_calls.capnp)
+understudy_executable(actor_calls SOURCES actor_calls.cpp LINK understudy::app actor_calls_schemas)
+set_target_properties(actor_calls PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)

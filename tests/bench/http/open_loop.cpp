@@ -1,7 +1,7 @@
 // An open-loop HTTP load: starts calls at a fixed rate, whatever the server does.
 // A client closes its connection after 1 s without a response. After a timeout or an error, the
 // client retries at once, up to three attempts in all. An attempt is dropped if all connections
-// are busy. overload.py and report.py run the program.
+// are busy. report.py and entity/load.py run the program.
 //
 // Usage: open_loop PATH BODY KEYS CALLS_PER_SECOND SECONDS PORT...
 // KEY in the path and in the body stands for a number that counts up to KEYS, and then starts

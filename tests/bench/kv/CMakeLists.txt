@@ -1,34 +1,9 @@
 understudy_benchmark(kv_throughput_bench
   SOURCES throughput_bench.cpp load_series.cpp closed_loop.cpp
   LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_catch_up_bench
-  SOURCES catch_up_bench.cpp closed_loop.cpp
-  LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_leader_stability_bench
-  SOURCES leader_stability_bench.cpp closed_loop.cpp
-  LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_failover_bench
-  SOURCES failover_bench.cpp
-  LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_leaderless_bench
-  SOURCES leaderless_bench.cpp client_quorum_load.cpp etcd_members.cpp closed_loop.cpp
-          ${PROJECT_SOURCE_DIR}/tests/apps/kv/frontend/redis_process.cpp
-          ${PROJECT_SOURCE_DIR}/tests/support/network_namespaces.cpp
-  LINK understudy::processes GTest::gtest Threads::Threads)
-understudy_benchmark(kv_stall_bench
-  SOURCES stall_bench.cpp closed_loop.cpp
-  LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_large_request_bench
-  SOURCES large_request_bench.cpp closed_loop.cpp
-  LINK understudy::processes Threads::Threads)
 understudy_benchmark(kv_idle_bench
   SOURCES idle_bench.cpp
   LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_leader_leader_bench
-  SOURCES leader_leader_bench.cpp closed_loop.cpp
-          ${PROJECT_SOURCE_DIR}/tests/apps/kv/frontend/redis_process.cpp
-  LINK understudy::processes Threads::Threads)
-understudy_benchmark(kv_commands_bench SOURCES commands_bench.cpp LINK understudy::kv_service benchmark::benchmark)
 
 # kv_etcd_load runs the same loads against etcd. The target requires gRPC (Debian: libgrpc++-dev,
 # libprotobuf-dev and protobuf-compiler-grpc).

@@ -8,7 +8,6 @@
 #include <chrono>
 #include <deque>
 #include <netinet/tcp.h>
-#include <queue>
 #include <random>
 #include <stdexcept>
 #include <sys/epoll.h>
@@ -71,9 +70,6 @@ class load {
  public:
   explicit load(const load_options& options)
       : options_(options), connections_(options.connections) {
-    if (options.rate > 0)
-      interval_ = std::chrono::duration_cast<clock::duration>(
-          std::chrono::duration<double>(static_cast<double>(options.connections) / options.rate));
     epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < connections_.size(); ++i) {
       connections_[i].fd = open_load_connection(options.ports[i % options.ports.size()]);
@@ -96,18 +92,13 @@ class load {
     started_at_ = clock::now();
     until_ = started_at_ + std::chrono::duration_cast<clock::duration>(
                                std::chrono::duration<double>(options_.seconds));
-    if (options_.rate > 0)
-      for (std::size_t i = 0; i < connections_.size(); ++i)
-        due_.push({started_at_ + interval_ * i / connections_.size(), i});
-    else
-      for (auto& c : connections_) {
-        for (std::size_t i = 0; i < options_.pipeline; ++i) add_request(c, clock::now());
-        flush(c);
-      }
+    for (auto& c : connections_) {
+      for (std::size_t i = 0; i < options_.pipeline; ++i) add_request(c, clock::now());
+      flush(c);
+    }
     std::array<epoll_event, 64> events;
-    while ((in_flight_ > 0 || !due_.empty()) && clock::now() < until_ + std::chrono::seconds{5}) {
-      const auto wait_timeout = send_due();
-      const int n = ::epoll_pwait2(epoll_, events.data(), events.size(), &wait_timeout, nullptr);
+    while (in_flight_ > 0 && clock::now() < until_ + std::chrono::seconds{5}) {
+      const int n = ::epoll_wait(epoll_, events.data(), events.size(), 100);
       for (int i = 0; i < n; ++i)
         receive(connections_[events[static_cast<std::size_t>(i)].data.u64]);
     }
@@ -115,34 +106,9 @@ class load {
   }
 
  private:
-  struct due {
-    clock::time_point when;
-    std::size_t connection;
-    bool operator<(const due& other) const { return when > other.when; }  // Earliest first.
-  };
-
-  /// Sends the requests that are due. Returns the time until the next request is due.
-  timespec send_due() {
-    const auto now = clock::now();
-    while (!due_.empty() && due_.top().when <= now) {
-      const auto next = due_.top();
-      due_.pop();
-      if (next.when >= until_) continue;
-      auto& c = connections_[next.connection];
-      add_request(c, next.when);
-      flush(c);
-    }
-    const auto rest = due_.empty() ? clock::duration{std::chrono::milliseconds{100}}
-                                   : std::max(due_.top().when - clock::now(), clock::duration{0});
-    const auto ns = std::chrono::nanoseconds{rest}.count();
-    return {ns / 1'000'000'000, ns % 1'000'000'000};
-  }
-
   void add_request(connection& c, clock::time_point since) {
-    const auto number = options_.first_key ? *options_.first_key + requests_started_++ : random_();
-    const auto port = static_cast<std::size_t>(&c - connections_.data()) % options_.ports.size();
-    const auto key = "key:" + std::to_string(number % options_.keys +
-                                             (options_.disjoint_keys ? port * options_.keys : 0));
+    const auto number = random_();
+    const auto key = "key:" + std::to_string(number % options_.keys);
     // Vary the values, because identical values would be free in a log with delta encoding.
     if (!options_.read) value_.assign(options_.value_bytes, static_cast<char>('a' + number % 26));
     c.out += options_.read ? encode({"GET", key}) : encode({"SET", key, value_});
@@ -191,15 +157,11 @@ class load {
       ++errors_;
     else
       latencies_.push_back(std::chrono::duration<float, std::micro>(now - c.sent.front()).count());
-    const auto since = c.sent.front();
     c.sent.pop_front();
     c.replies_of_request = 0;
     c.failed = false;
     --in_flight_;
-    if (options_.rate > 0)
-      due_.push({since + interval_, static_cast<std::size_t>(&c - connections_.data())});
-    else if (now < until_)
-      add_request(c, now);
+    if (now < until_) add_request(c, now);
   }
 
   load_result result() {
@@ -220,9 +182,6 @@ class load {
   clock::time_point started_at_;
   clock::time_point until_;
   std::size_t in_flight_ = 0;
-  std::size_t requests_started_ = 0;
-  clock::duration interval_{0};  ///< The time between two requests of one connection.
-  std::priority_queue<due> due_;
   std::uint64_t errors_ = 0;
   std::string first_error_;
   std::vector<float> latencies_;
@@ -251,8 +210,6 @@ load_result result_of(std::vector<float> latencies_us, double seconds, double cp
   result.per_second = static_cast<double>(latencies_us.size()) / seconds;
   result.p50_us = percentile(50);
   result.p99_us = percentile(99);
-  result.done = latencies_us.size();
-  result.latencies_us = std::move(latencies_us);
   return result;
 }
 

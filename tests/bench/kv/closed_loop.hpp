@@ -1,10 +1,9 @@
 #pragma once
 /// A closed-loop load generator for Redis-protocol servers. Each connection keeps `pipeline`
-/// requests in flight and sends the next request when a reply arrives. With a `rate`, a request
-/// also waits for its scheduled time. The generator uses one thread and epoll.
+/// requests in flight and sends the next request when a reply arrives. The generator uses one
+/// thread and epoll.
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,26 +17,18 @@ struct load_options {
   std::size_t value_bytes = 128;
   /// The number of keys. Every run draws the same pseudo-random sequence of keys.
   std::size_t keys = 100'000;
-  /// If set, the keys are sequential and start at this number.
-  std::optional<std::size_t> first_key = {};
-  bool disjoint_keys = false;  ///< If true, each port has a separate range of `keys` keys.
-  bool read = false;           ///< If true, sends GET instead of SET.
+  bool read = false;  ///< If true, sends GET instead of SET.
   /// If true, a SET succeeds only when WAIT 1 reports that a replica has the write.
   bool wait = false;
-  /// The total requests per second over all connections. 0 means no limit. Latency is measured from
-  /// the scheduled time of a request, which avoids coordinated omission.
-  double rate = 0;
 };
 
 struct load_result {
   double per_second = 0;
   double p50_us = 0;
   double p99_us = 0;
-  std::uint64_t done = 0;
   double cores = 0;  ///< The CPU seconds per second that the load generator used.
   std::uint64_t errors = 0;
   std::string first_error;
-  std::vector<float> latencies_us;  ///< In ascending order.
 };
 
 /// Runs the load for `options.seconds` and returns the throughput and the latencies.

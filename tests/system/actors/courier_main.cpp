@@ -1,4 +1,4 @@
-// The courier program for tests and benchmarks with real processes. The service is named "kv", and
+// The courier program for tests with real processes. The service is named "kv", and
 // the program accepts the key `redis`, because process_cluster writes configuration files for kv.
 #include <understudy/app.hpp>
 #include <understudy/frontend.hpp>

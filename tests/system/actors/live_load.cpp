@@ -20,7 +20,6 @@ namespace understudy::test {
 namespace {
 
 using namespace std::chrono_literals;
-using std::chrono::milliseconds;
 
 const std::vector<std::string> names{"a", "b", "c"};
 
@@ -51,11 +50,6 @@ class load_actor final : public node_actor {
   }
 
  private:
-  struct sent {
-    time_point at;
-    bool charge;
-  };
-
   void start_when_healthy() {
     if (router_->healthy_count() < names.size())
       return after(5ms, [this] { start_when_healthy(); });
@@ -77,21 +71,19 @@ class load_actor final : public node_actor {
             request.getBody().initAs<Echo>().setNumber(number);
         },
         plan_.timeout);
-    open_.emplace(id, sent{now(), charge});
+    open_.emplace(id, charge);
     after(plan_.interval, [this] { next(); });
   }
 
   void on_outcome(request_sequence id, const outcome& o) {
     const auto at = open_.find(id);
-    const auto took = std::chrono::duration_cast<milliseconds>(now() - at->second.at);
-    result_.slowest = std::max(result_.slowest, took);
     if (o.kind == outcome_kind::done) {
       ++result_.done;
       capnp::FlatArrayMessageReader reader{as_words(o.reply)};
       ++result_.answered_by[reader.getRoot<Echoed>().getNode().cStr()];
     } else {
       ++(o.kind == outcome_kind::rejected ? result_.rejected : result_.unknown);
-      if (!at->second.charge) ++result_.echoes_failed;
+      if (!at->second) ++result_.echoes_failed;
     }
     open_.erase(at);
     if (now() - started_ >= plan_.length) finish_if_ended();
@@ -106,7 +98,7 @@ class load_actor final : public node_actor {
   load_plan plan_;
   std::shared_ptr<std::promise<load_result>> result_promise_;
   std::shared_ptr<router> router_;
-  std::unordered_map<request_sequence, sent> open_;
+  std::unordered_map<request_sequence, bool> open_;  ///< True for a Charge.
   time_point started_;
   load_result result_;
 };

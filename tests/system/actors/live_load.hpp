@@ -31,7 +31,6 @@ struct load_result {
   unsigned rejected = 0;
   unsigned unknown = 0;
   unsigned echoes_failed = 0;  ///< The number of idempotent requests that did not succeed.
-  std::chrono::milliseconds slowest{0};
   std::map<std::string, unsigned> answered_by;  ///< Reply counts by process id.
 };
 

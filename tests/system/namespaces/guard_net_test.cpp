@@ -1,6 +1,6 @@
 // Tests guard with real processes and network interfaces in network namespaces. A client sends a
 // probe to the virtual address every 2 ms. The tests check which host holds the address after
-// crashes, link failures and handovers. Failover times are measured by tests/bench/failover.
+// crashes, link failures and handovers.
 #include "tests/system/namespaces/guard_hosts.hpp"
 
 #include <gtest/gtest.h>

@@ -130,15 +130,6 @@ std::chrono::microseconds probed_hosts::longest_gap(test_clock::time_point from,
   return std::max(longest, std::chrono::duration_cast<std::chrono::microseconds>(to - last));
 }
 
-std::chrono::microseconds probed_hosts::longest_pause(test_clock::time_point from,
-                                                      test_clock::time_point to) {
-  std::lock_guard lock{mutex_};
-  auto longest = 0us;
-  for (const auto& [end, length] : pauses_)
-    if (end >= from && end - length <= to) longest = std::max(longest, length);
-  return longest;
-}
-
 int probed_hosts::answers(const std::string& host, test_clock::time_point since) {
   std::lock_guard lock{mutex_};
   return static_cast<int>(std::count_if(answers_.begin(), answers_.end(), [&](const answer& each) {
@@ -177,11 +168,6 @@ void probed_hosts::send_probes(int s) {
   while (!stopping_) {
     const auto now = test_clock::now();
     if (now >= next) {
-      if (now - next > 5 * probe_interval) {
-        std::lock_guard lock{mutex_};
-        pauses_.emplace_back(now,
-                             std::chrono::duration_cast<std::chrono::microseconds>(now - next));
-      }
       (void)::sendto(s, "?", 1, MSG_DONTWAIT, reinterpret_cast<const sockaddr*>(&to), sizeof to);
       next = std::max(next + probe_interval, now - 10 * probe_interval);
       continue;

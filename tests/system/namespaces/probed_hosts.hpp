@@ -12,7 +12,6 @@
 #include <mutex>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 namespace understudy::test {
@@ -42,9 +41,6 @@ class probed_hosts {
 
   /// Returns the longest time without a reply between `from` and `to`.
   std::chrono::microseconds longest_gap(test_clock::time_point from, test_clock::time_point to);
-  /// Returns the longest time between `from` and `to` for which the client thread was not scheduled
-  /// and so sent no probes. Such a pause is included in `longest_gap()`.
-  std::chrono::microseconds longest_pause(test_clock::time_point from, test_clock::time_point to);
   /// Returns the number of replies that `host` has sent since the given time.
   int answers(const std::string& host, test_clock::time_point since);
 
@@ -62,8 +58,6 @@ class probed_hosts {
   std::mutex mutex_;
   std::condition_variable changed_;
   std::vector<answer> answers_;
-  std::vector<std::pair<test_clock::time_point, std::chrono::microseconds>>
-      pauses_;  ///< The end time and the length of each pause of the client thread.
   std::vector<std::thread> threads_;
 };
 

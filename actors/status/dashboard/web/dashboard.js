@@ -143,7 +143,6 @@ function showTree({nodes}) {
 }
 
 function draw(cluster) {
-  const start = performance.now();
   if (!shown) {
     offer(byId("tree-node"), [[cluster.node, ""]]);
     prepareLookup(cluster).catch(() => {});
@@ -152,11 +151,6 @@ function draw(cluster) {
   shownAt = Date.now();
   document.querySelector("main").hidden = false;
   for (const part of [showVerdict, showFigures, showGrid, showMoves, showNodes, showData, showTree, showHistory, showDeadLetters]) part(cluster);
-  // Tests and benchmarks read this measure, which includes the browser's layout and painting.
-  requestAnimationFrame(() => setTimeout(() => {
-    if (performance.getEntriesByName("draw").length >= 100) performance.clearMeasures("draw");
-    performance.measure("draw", {start});
-  }));
 }
 
 async function refresh() {

@@ -1,4 +1,4 @@
-// Fuzz target for the parsers of HTTP requests and responses. The requests that pass, and the first
+// Fuzz target for the parser of HTTP requests. The requests that pass, and the first
 // rejection, must not depend on how the input is split into reads. Each request that passes must
 // end where a naive proxy would end it. The first byte sets the read size.
 #include "runtime/net/http/request_parser.hpp"
@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <cstdlib>
 #include <string>
-#include <tuple>
 #include <vector>
 
 namespace {
@@ -64,6 +63,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size < 2) return 0;
   const std::string_view input{reinterpret_cast<const char*>(data) + 1, size - 1};
   if (parse_in_pieces(input, input.size()) != parse_in_pieces(input, 1u + data[0])) std::abort();
-  std::ignore = understudy::read_response(input);
   return 0;
 }

@@ -14,7 +14,6 @@ int main(int argc, char** argv) {
            "\7POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x\r\n{}\r\n0\r\nA: b\r\n\r\n",
            "\2POST / HTTP/1.1\nTransfer-Encoding: chunked\n\n1;a=\"b\"\r\nx\r\n1\r\ny\r\n0\r\n\r\n",
            "\5\r\nDELETE http://a/b/?c HTTP/1.1\r\nExpect: 100-continue\r\nTE: a\r\nte: b\r\n\r\n",
-           "\1HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nok",
        })
     seeds.write("http-" + std::to_string(number++), std::as_bytes(std::span{seed}));
   return seeds.complete() ? 0 : 1;

@@ -24,8 +24,7 @@ constexpr std::size_t read_chunk_bytes = 16384;
 }
 
 // Runs between fork and exec, and must therefore make only system calls.
-[[noreturn]] void exec_child(const char* path, char* const* arguments, pid_t parent, int output,
-                             int ready) {
+[[noreturn]] void exec_child(char* const* arguments, pid_t parent, int output, int ready) {
   setpgid(0, 0);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) _exit(127);
@@ -41,7 +40,7 @@ constexpr std::size_t read_chunk_bytes = 16384;
   sigset_t none;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
-  execv(path, arguments);
+  execv("/proc/self/exe", arguments);
   fail_in_child("exec");
 }
 
@@ -50,20 +49,15 @@ constexpr std::size_t read_chunk_bytes = 16384;
 child_process child_process::start(const std::vector<std::string>& arguments) {
   auto argv = arguments;
   argv.insert(argv.end(), {"--ready-fd", std::to_string(child_ready_fd)});
-  return start("/proc/self/exe", std::move(argv));
-}
-
-child_process child_process::start(const std::string& path, std::vector<std::string> arguments) {
   std::vector<char*> pointers;
-  for (auto& word : arguments) pointers.push_back(word.data());
+  for (auto& word : argv) pointers.push_back(word.data());
   pointers.push_back(nullptr);
   auto [output, output_end] = make_pipe();
   auto [ready, ready_end] = make_pipe();
   auto parent = getpid();
   child_process child;
   child.pid_ = fork();
-  if (child.pid_ == 0)
-    exec_child(path.c_str(), pointers.data(), parent, output_end.get(), ready_end.get());
+  if (child.pid_ == 0) exec_child(pointers.data(), parent, output_end.get(), ready_end.get());
   if (child.pid_ < 0) throw std::system_error{errno, std::generic_category(), "fork"};
   child.output_ = std::move(output);
   child.ready_ = std::move(ready);

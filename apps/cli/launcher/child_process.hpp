@@ -1,6 +1,6 @@
 #pragma once
 /// A child process of the launcher, the CLI component that runs a local cluster. The child runs
-/// either the current executable or another program.
+/// the current executable.
 ///
 /// The child has its own process group, so Ctrl-C reaches only the launcher, which then stops the
 /// children in order. The child's stdin is /dev/null, and stdout and stderr share one pipe. The
@@ -21,8 +21,6 @@ class child_process {
  public:
   /// Starts the current executable with `arguments`, followed by "--ready-fd N".
   static child_process start(const std::vector<std::string>& arguments);
-  /// Starts the program at `path` with exactly `arguments`. The program need not report readiness.
-  static child_process start(const std::string& path, std::vector<std::string> arguments);
 
   child_process() = default;
   bool is_running() const { return pid_ > 0; }

@@ -1,9 +1,7 @@
 #include "runtime/net/http/message.hpp"
 
 #include "runtime/json/json.hpp"
-#include "runtime/net/http/kj_support.hpp"
 
-#include <kj/compat/http.h>
 #include <kj/compat/url.h>
 #include <kj/encoding.h>
 
@@ -167,28 +165,6 @@ std::string serialize_http_head(const http_response& response, std::string_view 
 std::string serialize_http(const http_response& response) {
   const auto length = "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
   return serialize_http_head(response, "Connection: close\r\n" + length) + response.body;
-}
-
-std::string serialize_http(const http_request& request, const std::string& host) {
-  auto headers = kj_headers_of(request, host);
-  headers.set(kj::HttpHeaderId::CONTENT_LENGTH, kj::str(request.body.size()));
-  return request.method + " " + encode_target(request) + " HTTP/1.0\r\n" +
-         headers.toString().cStr() + request.body;
-}
-
-std::optional<http_response> read_response(std::string_view bytes) {
-  const auto head_end = bytes.find("\r\n\r\n");
-  if (head_end == bytes.npos) return std::nullopt;
-  auto head = kj::heapArray(bytes.data(), head_end + 2);
-  kj::HttpHeaders headers{kj_header_table()};
-  auto parsed = headers.tryParseResponse(head);
-  if (!parsed.is<kj::HttpHeaders::Response>()) return std::nullopt;
-  auto response = make_response_head(parsed.get<kj::HttpHeaders::Response>().statusCode, headers);
-  response.body = bytes.substr(head_end + 4);
-  if (const auto length = response.headers.find("Content-Length");
-      length != response.headers.end() && length->second != std::to_string(response.body.size()))
-    return std::nullopt;
-  return response;
 }
 
 }  // namespace understudy

@@ -76,12 +76,5 @@ bool decode_target(const char* target, http_request& request);
 std::string serialize_http_head(const http_response& response, std::string_view framing);
 /// Returns `response` in wire format, as the last response of a connection.
 std::string serialize_http(const http_response& response);
-/// Returns `request` in wire format, with `host` as the value of the Host header. The request uses
-/// HTTP/1.0, so the server sends no chunks and closes the connection after the response.
-std::string serialize_http(const http_request& request, const std::string& host);
-
-/// Parses an HTTP response from all bytes that were received before the connection closed. Returns
-/// nullopt if the response is truncated or malformed.
-std::optional<http_response> read_response(std::string_view bytes);
 
 }  // namespace understudy

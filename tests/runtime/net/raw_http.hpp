@@ -1,13 +1,16 @@
 #pragma once
 /// A test client for the HTTP server.
 
+#include "runtime/net/http/kj_support.hpp"
 #include "runtime/posix/socket.hpp"
 
 #include <gtest/gtest.h>
+#include <kj/compat/http.h>
 
 #include <arpa/inet.h>
 #include <chrono>
 #include <netinet/in.h>
+#include <optional>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -66,5 +69,22 @@ class raw_http {
  private:
   owned_socket socket_;
 };
+
+/// Parses an HTTP response from all bytes that were received before the connection closed. Returns
+/// nullopt if the response is truncated or malformed.
+inline std::optional<http_response> read_response(std::string_view bytes) {
+  const auto head_end = bytes.find("\r\n\r\n");
+  if (head_end == bytes.npos) return std::nullopt;
+  auto head = kj::heapArray(bytes.data(), head_end + 2);
+  kj::HttpHeaders headers{kj_header_table()};
+  auto parsed = headers.tryParseResponse(head);
+  if (!parsed.is<kj::HttpHeaders::Response>()) return std::nullopt;
+  auto response = make_response_head(parsed.get<kj::HttpHeaders::Response>().statusCode, headers);
+  response.body = bytes.substr(head_end + 4);
+  if (const auto length = response.headers.find("Content-Length");
+      length != response.headers.end() && length->second != std::to_string(response.body.size()))
+    return std::nullopt;
+  return response;
+}
 
 }  // namespace understudy

@@ -11,12 +11,20 @@
 namespace understudy {
 namespace {
 
+/// Returns `request` in wire format, with `host` as the value of the Host header.
+std::string serialize_request(const http_request& request, const std::string& host) {
+  auto headers = kj_headers_of(request, host);
+  headers.set(kj::HttpHeaderId::CONTENT_LENGTH, kj::str(request.body.size()));
+  return request.method + " " + encode_target(request) + " HTTP/1.0\r\n" +
+         headers.toString().cStr() + request.body;
+}
+
 /// Passes `text` to a request_parser in pieces of `piece_size`, and describes the result.
 std::string parsed(std::string_view text, std::size_t piece_size) {
   const auto parser = request_parser::create();
   for (std::size_t i = 0; i < text.size(); i += piece_size)
     if (auto piece = text.substr(i, piece_size); parser->parse_body(piece))
-      return serialize_http(parser->request, "h");
+      return serialize_request(parser->request, "h");
   return parser->rejection ? parser->rejection->body : "incomplete";
 }
 
@@ -234,7 +242,7 @@ TEST(HttpMessage, PreventsHeaderInjection) {
 
 TEST_F(RequestParsing, ReadsSerializedMessages) {
   const http_request request{"POST", "/a b?/%", "{}", {{"q", "1&2 +"}}, {{"Idempotency-Key", "k"}}};
-  const auto got = read(serialize_http(request, "h:1"));
+  const auto got = read(serialize_request(request, "h:1"));
   EXPECT_EQ(got.path, request.path);
   EXPECT_EQ(got.query, request.query);
   EXPECT_EQ(got.body, request.body);

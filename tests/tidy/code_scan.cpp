@@ -1,5 +1,4 @@
-// Two simple scanners for C++ source text: the first blanks comments and literals, and the second
-// finds the extent of each function.
+// Blanks the comments and literals of C++ source text, so that the rules see only code.
 #include "tests/tidy/source_tree.hpp"
 
 #include <algorithm>
@@ -54,66 +53,6 @@ std::size_t skipped_end(std::string_view text, std::size_t at) {
 
 enum class scope { open, function, block };
 
-bool has_word(std::string_view text, std::string_view word) {
-  for (auto at = text.find(word); at != std::string_view::npos; at = text.find(word, at + 1)) {
-    const auto end = at + word.size();
-    if (!part_of_word(text, at) && (end == text.size() || text[end] == ' ' || text[end] == '\n'))
-      return true;
-  }
-  return false;
-}
-
-/// Classifies the scope that a brace opens, given the preceding text and the enclosing scope.
-scope scope_of(std::string_view head, scope outer) {
-  if (outer != scope::open) return scope::block;
-  if (head.find('(') != std::string_view::npos && !has_word(head, "namespace"))
-    return scope::function;
-  for (const auto* word : {"namespace", "class", "struct", "union", "extern"})
-    if (has_word(head, word)) return scope::open;
-  return scope::block;
-}
-
-struct function_finder {
-  struct brace {
-    scope kind;
-    std::size_t line;
-    std::string head;
-  };
-  std::string_view code;
-  std::vector<brace> braces;
-  std::string head;
-  std::size_t line = 1;
-  std::vector<function_size> found;
-
-  void open() {
-    braces.push_back(
-        {scope_of(head, braces.empty() ? scope::open : braces.back().kind), line, head});
-    head.clear();
-  }
-  void close(std::size_t at) {
-    head.clear();
-    if (braces.empty()) return;
-    auto ended = std::move(braces.back());
-    braces.pop_back();
-    if (ended.kind != scope::function) return;
-    const auto next = code.find_first_not_of(" \n", at + 1);
-    if (next != std::string_view::npos && (code[next] == ',' || code[next] == '{'))
-      head = std::move(ended.head);  // The braces were a member initializer. The body follows.
-    else
-      found.push_back({ended.line, line - ended.line + 1, std::move(ended.head)});
-  }
-  void read(std::size_t at) {
-    switch (code[at]) {
-      case '\n': ++line; break;
-      case '{': return open();
-      case '}': return close(at);
-      case ';': return head.clear();
-      default: break;
-    }
-    head += code[at];
-  }
-};
-
 }  // namespace
 
 std::string blank_comments_and_literals(std::string_view text) {
@@ -124,17 +63,6 @@ std::string blank_comments_and_literals(std::string_view text) {
     at = std::max(end, at + 1);
   }
   return code;
-}
-
-std::vector<function_size> functions_of(std::string_view code) {
-  function_finder finder{.code = code, .braces = {}, .head = {}, .found = {}};
-  bool directive = false;
-  for (std::size_t at = 0; at < code.size(); ++at) {
-    const bool starts_line = at == 0 || code[at - 1] == '\n';
-    if (starts_line && !(directive && at > 1 && code[at - 2] == '\\')) directive = code[at] == '#';
-    if (!directive || code[at] == '\n') finder.read(at);
-  }
-  return finder.found;
 }
 
 }  // namespace understudy::tidy

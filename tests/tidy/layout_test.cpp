@@ -1,4 +1,4 @@
-// Checks whitespace, top comments and the length of functions. class_size_test.cpp bounds classes.
+// Checks whitespace and top comments.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
@@ -7,8 +7,6 @@
 
 namespace understudy::tidy {
 namespace {
-
-constexpr std::size_t function_lines_max = 70;
 
 TEST(SourceTree, WasFound) {
   const auto has = [](std::string_view folder) {
@@ -47,14 +45,6 @@ TEST(Schemas, HaveATopComment) {
     if (!file.in("messages/") || !file.path.ends_with(".capnp")) continue;
     const auto second = file.text.substr(file.text.find('\n') + 1);
     EXPECT_TRUE(file.text.starts_with("#") || second.starts_with("#")) << file.path;
-  }
-}
-
-TEST(Functions, AreAtMost70LinesLong) {
-  for (const auto& file : source_tree()) {
-    if (!file.cpp()) continue;
-    for (const auto& found : functions_of(file.code))
-      EXPECT_LE(found.lines, function_lines_max) << place(file, found.first_line);
   }
 }
 

@@ -83,22 +83,6 @@ const std::vector<source_file>& source_tree() {
   return files;
 }
 
-const std::vector<source_file>& documentation_pages() {
-  static const auto pages = [] {
-    const auto root = source_root();
-    std::vector<source_file> found;
-    const auto add = [&](const fs::directory_entry& entry) {
-      if (entry.path().extension() != ".md") return;
-      const auto path = entry.path().lexically_relative(root).generic_string();
-      found.push_back({path, read_text(entry.path()), {}, {}});
-    };
-    for (const auto& entry : fs::directory_iterator{root}) add(entry);
-    for (const auto& entry : fs::recursive_directory_iterator{root / "docs"}) add(entry);
-    return found;
-  }();
-  return pages;
-}
-
 bool is_public_header(std::string_view path) {
   return path.find("/include/understudy/") != std::string_view::npos;
 }

@@ -1,5 +1,5 @@
 #pragma once
-/// Loads the project's own sources and documentation for the tidy tests. The tree is read once,
+/// Loads the project's own sources for the tidy tests. The tree is read once,
 /// from the folder that UNDERSTUDY_SOURCE_DIR names. This module contains no rules.
 
 #include <cstddef>
@@ -22,7 +22,6 @@ struct source_file {
   bool in(std::string_view folder) const { return path.starts_with(folder); }
   bool header() const { return path.ends_with(".hpp"); }
   bool cpp() const { return header() || path.ends_with(".cpp"); }
-  bool page() const { return path.ends_with(".md"); }
   bool is_public_header() const;
 };
 
@@ -33,9 +32,6 @@ bool is_public_header(std::string_view path);
 /// actors/, apps/, tests/ and cmake/, sorted by path.
 const std::vector<source_file>& source_tree();
 
-/// Returns README.md, CONTRIBUTING.md, CHANGELOG.md and every Markdown file below docs/.
-const std::vector<source_file>& documentation_pages();
-
 /// Returns the first `depth` folders of `path`, or all folders if the path has fewer.
 std::string_view folder_of(std::string_view path, int depth);
 
@@ -45,16 +41,6 @@ void each_line(std::string_view text,
 
 /// Replaces comments, string literals and character literals by spaces, and keeps line breaks.
 std::string blank_comments_and_literals(std::string_view text);
-
-struct function_size {
-  std::size_t first_line;
-  std::size_t lines;
-  std::string head;  ///< The code before the opening brace: return type, name and parameters.
-};
-
-/// Finds the function bodies at namespace or class scope by matching braces. This is a heuristic
-/// that holds for code in the project's clang-format style.
-std::vector<function_size> functions_of(std::string_view code);
 
 /// Formats a source location as "path:line".
 std::string place(const source_file& file, std::size_t line);

@@ -5,8 +5,8 @@
 #include "apps/cli/command_parser.hpp"
 #include "apps/cli/commands/backup_commands.hpp"
 #include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/join_command.hpp"
 #include "apps/cli/commands/settings_command.hpp"
+#include "apps/cli/host/join_procedure.hpp"
 
 namespace understudy {
 

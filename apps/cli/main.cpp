@@ -3,8 +3,9 @@
 #include "actors/node/program.hpp"
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/discovery.hpp"
-#include "apps/cli/commands/node_configuration.hpp"
-#include "apps/cli/launcher/descriptors.hpp"
+#include "apps/cli/commands/run_command.hpp"
+#include "apps/cli/host/descriptors.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/server_screen.hpp"
 #include "runtime/config/program_state.hpp"
@@ -34,7 +35,8 @@ std::string help_examples(const std::string& name) {
 /// Joins a cluster if necessary, and runs the node with the cluster's settings.
 int run_joined_node(const command_parser& parser, cli_options& cli, const app& application,
                     const app_factory& make_app) {
-  auto config = join_cluster(cli.run.node, cli.join, node_language_of(application, cli.run));
+  auto config =
+      join_cluster(cli.run.node, cli.join, node_language_of(application, cli.run), print_warning);
   if (!config)
     return report_failure(config.error().text,
                           config.error().code == errc::invalid_config ? exit_usage : exit_failed);
@@ -51,7 +53,8 @@ int run_in_processes(const command_parser& parser, cli_options& cli, const app& 
   cli.run.log = parser.logging(severity::info);
   if (cli.join.seeds.empty()) {
     cli.join.file = parser.config_file();
-    auto file = configure_from_file(cli.join.file, schema, local_nodes{cli.run.node}, false);
+    auto file =
+        configure_from_file(cli.join.file, schema, local_nodes{cli.run.node}, false, print_warning);
     if (!file) return usage_error(file.error().text);
     if (!file->find_node(cli.run.node))
       return usage_error(unknown_node_message(*file, cli.run.node));
@@ -77,7 +80,7 @@ int use_local_nodes(const command_parser& parser, cli_options& cli, const app& a
   const auto& name = cli.run.node;
   auto config = configure_from_file(parser.config_file(), node_language_of(application, cli.run),
                                     name.empty() ? local_nodes{} : local_nodes{name},
-                                    parser.is_selected("run"));
+                                    parser.is_selected("run"), print_warning);
   if (!config) return usage_error(config.error().text);
   validate_entities(application, *config);
   config->accepted_schema_change = cli.run.accepted_schema_change;

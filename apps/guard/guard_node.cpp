@@ -6,7 +6,7 @@
 #include "actors/node/vip_setup.hpp"
 #include "actors/status/admin_actor.hpp"
 #include "actors/status/dashboard/dashboard_actor.hpp"
-#include "apps/cli/host/node_assembly.hpp"
+#include "apps/cli/commands/run_command.hpp"
 #include "apps/guard/commands.hpp"
 #include "apps/guard/datagram_network.hpp"
 #include "apps/guard/hook_commands.hpp"

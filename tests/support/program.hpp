@@ -1,8 +1,8 @@
 #pragma once
 /// Helpers for tests that run a program as a child process and check the output and the exit code.
 
+#include "apps/cli/host/descriptors.hpp"
 #include "apps/cli/launcher/child_process.hpp"
-#include "apps/cli/launcher/descriptors.hpp"
 
 #include <chrono>
 #include <optional>

@@ -2,7 +2,7 @@
 
 #include "actors/leader_follower/group.hpp"
 #include "actors/node/program.hpp"
-#include "apps/cli/commands/node_configuration.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"

@@ -97,6 +97,17 @@ struct nodes_options {
   bool no_wait = false;  ///< Returns once the controller has accepted a drain or a removal.
 };
 
+struct token_options {
+  std::string authority;  ///< The directory of `certs init`, or empty.
+  std::string replaces;   ///< The node whose name the holder may take, or empty.
+  int valid_seconds = 86'400;
+  unsigned uses = 1;
+  std::vector<std::string> hosts;
+  bool lists = false;
+  std::string revoked_id;  ///< The token to revoke, or empty.
+  bool revokes_all = false;
+};
+
 struct recover_options {
   std::vector<std::string> lost = {};  ///< The nodes or hosts whose disks will not return.
   bool yes = false;                    ///< Skips the confirmation.
@@ -107,10 +118,6 @@ struct lead_options {
   std::string service;                          ///< May be empty if only one service is configured.
   std::optional<std::uint32_t> partition = {};  ///< nullopt selects all partitions.
 };
-
-/// Runs nodes in this process until a shutdown signal arrives or a node fails permanently.
-int run_nodes(const app_factory& make_app, const cluster_config& config,
-              const run_options& options);
 
 /// Runs one child process per node and restarts children that exit, until a shutdown signal
 /// arrives.
@@ -127,6 +134,10 @@ int run_init_command(const cluster_config& config);
 /// controller has rejected the command or has not replied.
 int run_nodes_command(const cluster_config& config, const cluster_view& view,
                       const nodes_options& options);
+
+/// Lists or revokes join tokens, or creates one and prints it alone on the last line. `cluster` has
+/// the running nodes. Returns the exit code.
+int run_token_command(const cluster_config& cluster, const token_options& options);
 
 /// Lists the lost writes in the loss journals of the data directories. Safe to call while the nodes
 /// are running.

@@ -1,11 +1,11 @@
 #pragma once
-/// The exit codes and the options of `run` and `certs`, which all server programs share. This
+/// The error reports, and the options of `certs` and `users`, which all server programs share. This
 /// header does not include CAF, so that command_parser.hpp stays cheap to compile.
 
 #include <understudy/error.hpp>
 
+#include "apps/cli/host/run_options.hpp"
 #include "apps/cli/output.hpp"
-#include "runtime/ports/log_sink.hpp"
 
 #include <chrono>
 #include <cstdio>
@@ -15,12 +15,6 @@
 #include <vector>
 
 namespace understudy {
-
-constexpr int exit_ok = 0;
-constexpr int exit_failed = 1;
-constexpr int exit_usage = 2;
-/// Returned by run_nodes() if the program must start again. Never the exit code of a process.
-constexpr int start_again_code = -1;
 
 /// Prints `text` to stderr as one line, with control characters escaped, and returns `code`.
 inline int report_failure(const std::string& text, int code = exit_failed) {
@@ -32,35 +26,10 @@ inline int usage_error(const std::string& text) {
   return report_failure(text, exit_usage);
 }
 
-struct logging_options {
-  bool json = false;
-  severity level = severity::info;
-  std::function<void(severity, const std::string&)> on_line = {};  ///< See log_style::on_line.
-};
-
-/// Receives a remark that does not end a command.
-using warning_sink = std::function<void(const std::string&)>;
+/// The warning_sink of all commands.
 inline void print_warning(const std::string& text) {
   report_failure(text);
 }
-
-/// The settings of a node that shares its process with another program. See embedded_node_options.
-struct embedding_options {
-  std::size_t descriptors_max = 0;
-  bool records_crashes = false;
-  std::function<void(const std::string&)> on_stall;
-};
-
-struct run_options {
-  std::string node;  ///< The node to run. Empty selects all configured nodes.
-  logging_options log;
-  /// If not -1, the process writes one byte to this descriptor once all nodes are up.
-  int ready_fd = -1;
-  unsigned processes = 1;  ///< The number of node processes that share the node's memory limit.
-  int process = -1;        ///< The index of this process among `processes`, or -1 in the launcher.
-  std::string accepted_schema_change = {};  ///< See cluster_config::accepted_schema_change.
-  std::optional<embedding_options> embedding = {};
-};
 
 struct certs_options {
   std::string action;  ///< One of init, node and user.

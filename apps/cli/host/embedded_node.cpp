@@ -5,9 +5,9 @@
 #include "actors/cluster/founder.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
-#include "apps/cli/commands/join_command.hpp"
-#include "apps/cli/commands/node_configuration.hpp"
 #include "apps/cli/host/embedded_transport.hpp"
+#include "apps/cli/host/join_procedure.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 #include "apps/cli/host/node_runner.hpp"
 #include "runtime/config/program_state.hpp"
 #include "runtime/net/descriptor_budget.hpp"
@@ -269,8 +269,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     joining.node_keys = options_.node_keys;
     joining.file = file;
     joining.token_file = resolve_path(options_.token_file);
-    joining.warn = warn;
-    return join_cluster(options_.name, joining, language);
+    return join_cluster(options_.name, joining, language, warn);
   }
 
   void log(severity level, const std::string& line) try {

@@ -6,7 +6,6 @@
 /// resources that only those actors use. One implementation runs an `app`, and one runs `guard`.
 
 #include "actors/http/admin_api.hpp"
-#include "apps/cli/commands/commands.hpp"
 #include "runtime/live/live_node.hpp"
 
 #include <functional>
@@ -36,10 +35,5 @@ class node_assembly {
 };
 
 using assembly_factory = std::function<std::unique_ptr<node_assembly>(const node_config&)>;
-
-/// Runs nodes in this process until a shutdown signal arrives or a node fails permanently.
-/// @returns the exit code of the process.
-int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
-                        const run_options& options);
 
 }  // namespace understudy

@@ -3,9 +3,6 @@
 /// of them. `understudy::main` owns the whole process, with its signals and its exit code, whereas
 /// an `embedded_node` owns nothing but the node. Both run their nodes with node_runner.hpp.
 
-#include "apps/cli/launcher/descriptors.hpp"
-#include "apps/cli/launcher/service_notifier.hpp"
-
 #include <functional>
 #include <memory>
 #include <string>
@@ -39,31 +36,6 @@ class node_owner {
   virtual void on_failure(const std::string& /*reason*/) {}
   /// Reports that the actors have not even exited after being killed.
   virtual void on_stuck() = 0;
-};
-
-/// Stops the nodes on a shutdown signal, such as SIGINT or SIGTERM. A second signal ends the
-/// process immediately, unless it arrives within second_signal_delay of the first. Construct the
-/// owner before any thread starts, because the constructor blocks the process's signals.
-class process_owner final : public node_owner {
- public:
-  /// `ready_fd` is run_options::ready_fd. If a launcher has passed that descriptor, a second signal
-  /// is ignored, because both systemd and the launcher may send SIGTERM. The launcher uses SIGKILL
-  /// to force an exit.
-  explicit process_owner(int ready_fd) : ready_fd_(ready_fd) {}
-
-  int request_descriptor() const override { return signals_.fd(); }
-  bool take_stop_request(const event_logger& log) override;
-  void on_waiting(const std::string& reason) override { notifier_.report_waiting(reason); }
-  void on_up() override;
-  void on_stopping() override { notifier_.report_stopping(); }
-  void on_stuck() override;
-
- private:
-  service_notifier notifier_;
-  signal_queue signals_;
-  timer second_signal_timer_;  ///< Started by the first shutdown signal.
-  int ready_fd_;
-  bool is_signalled_ = false;
 };
 
 }  // namespace understudy

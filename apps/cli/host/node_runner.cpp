@@ -7,9 +7,8 @@
 #include "actors/node/vip_setup.hpp"
 #include "actors/replica/idempotency_rules.hpp"
 #include "actors/status/admin_actor.hpp"
-#include "apps/cli/commands/commands.hpp"
-#include "apps/cli/commands/node_configuration.hpp"
 #include "apps/cli/host/name_waiter.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 #include "apps/cli/host/shutdown_coordinator.hpp"
 #include "runtime/cluster/node_settings.hpp"
 #include "runtime/cluster/view_codec.hpp"
@@ -359,28 +358,6 @@ assembly_factory assemble_app(const app_factory& make_app, const cluster_config&
   return [&](const node_config& node) {
     return std::make_unique<app_assembly>(make_app(), config, node, options);
   };
-}
-
-int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
-                        const run_options& options) {
-  if (!options.node.empty() && config.find_node(options.node) == nullptr)
-    return usage_error(unknown_node_message(config, options.node));
-  if (options.node.empty())
-    if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
-  for (const auto& service : config.services)
-    if (service.addresses && options.processes > 1)
-      return usage_error("the virtual addresses of " + service.name +
-                         " need one process per network interface; run without --processes");
-  if (options.processes > 1 && config.find_node(options.node)->is_witness)
-    return usage_error("a witness stores no records and needs one process; omit --processes");
-  process_owner owner{options.ready_fd};
-  const auto code = run_owned_nodes(owner, assemble, config, options);
-  return code ? *code : report_failure(code.error().text);
-}
-
-int run_nodes(const app_factory& make_app, const cluster_config& config,
-              const run_options& options) {
-  return run_assembled_nodes(assemble_app(make_app, config, options), config, options);
 }
 
 }  // namespace understudy

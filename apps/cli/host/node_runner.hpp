@@ -2,8 +2,11 @@
 /// Starts nodes, runs them until their owner stops them, and releases their resources. Both
 /// `understudy::main` and `embedded_node` run their nodes in this way.
 
+#include <understudy/app.hpp>
+
 #include "apps/cli/host/node_assembly.hpp"
 #include "apps/cli/host/node_owner.hpp"
+#include "apps/cli/host/run_options.hpp"
 
 namespace understudy {
 

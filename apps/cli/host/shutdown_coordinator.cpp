@@ -1,6 +1,6 @@
 #include "apps/cli/host/shutdown_coordinator.hpp"
 
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/host/run_options.hpp"
 
 #include <caf/send.hpp>
 

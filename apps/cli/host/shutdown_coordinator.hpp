@@ -5,6 +5,7 @@
 /// nodes. Actors that are still running after 10 s are killed, and after another 10 s the owner
 /// learns that the nodes are stuck.
 
+#include "apps/cli/host/descriptors.hpp"
 #include "apps/cli/host/node_owner.hpp"
 #include "runtime/node/context.hpp"
 

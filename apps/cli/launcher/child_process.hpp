@@ -7,7 +7,7 @@
 /// child receives SIGTERM if the launcher dies. This class waits for and signals only the child's
 /// own pid.
 
-#include "apps/cli/launcher/descriptors.hpp"
+#include "apps/cli/host/descriptors.hpp"
 
 #include <optional>
 #include <string>

@@ -9,7 +9,7 @@
 #include <understudy/config.hpp>
 
 #include "apps/cli/commands/common.hpp"
-#include "apps/cli/commands/join_command.hpp"
+#include "apps/cli/host/join_procedure.hpp"
 
 #include <string>
 #include <vector>

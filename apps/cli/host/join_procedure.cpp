@@ -1,18 +1,14 @@
-#include "apps/cli/commands/join_command.hpp"
+#include "apps/cli/host/join_procedure.hpp"
 
 #include "actors/cluster/configured_view.hpp"
-#include "actors/http/token_api.hpp"
 #include "actors/node/program.hpp"
-#include "apps/cli/admin_client.hpp"
-#include "apps/cli/commands/common.hpp"
-#include "apps/cli/commands/node_configuration.hpp"
-#include "apps/cli/commands/table.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 #include "runtime/cluster/former_member_mark.hpp"
+#include "runtime/cluster/join_token.hpp"
 #include "runtime/cluster/view_codec.hpp"
 #include "runtime/config/node_endpoints.hpp"
 #include "runtime/config/program_state.hpp"
 #include "runtime/config/toml_file.hpp"
-#include "runtime/json/json.hpp"
 #include "runtime/live/memory/live_memory_probe.hpp"
 #include "runtime/net/join/frame_stream.hpp"
 #include "runtime/net/join/join_client.hpp"
@@ -23,13 +19,11 @@
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/users/user_table.hpp"
 
-#include <fmt/ranges.h>
+#include <fmt/format.h>
 
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
-
-#include "actors/http/api.capnp.h"
 
 namespace understudy {
 
@@ -201,67 +195,6 @@ class join_procedure {
   bool has_reached_node_ = false;  ///< True if the last seed has answered the preview.
 };
 
-/// Sends a request about tokens, and reads the response into `reply`.
-template <class Reply>
-status call_tokens_api(const cluster_config& cluster, const http_request& request, Reply reply) {
-  auto response = call_first_reachable(cluster, admin_nodes(cluster), request,
-                                       call_timeout(cluster) + std::chrono::seconds{2});
-  if (!response) return response.error();
-  if (response->status != 200) return failure{errc::invalid_input, explanation_in(*response)};
-  return from_json(response->body, reply, unknown_fields::skip);
-}
-
-status print_tokens(const cluster_config& cluster) {
-  capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::TokenList>();
-  const auto called = call_tokens_api(cluster, {"GET", std::string{tokens_path}, ""}, reply);
-  text_table rows{{"ID", "CREATOR", "EXPIRES", "USES LEFT", "REPLACES", "HOSTS"}};
-  const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text; };
-  for (const auto each : reply.asReader().getTokens())
-    rows.push_back({each.getId(), each.getCreator(), each.getExpiresAt(),
-                    std::to_string(each.getUsesLeft()), or_dash(each.getReplaces()),
-                    or_dash(fmt::format("{}", fmt::join(read_names(each.getHosts()), " ")))});
-  if (called) print(rows);
-  return called;
-}
-
-status revoke_tokens(const cluster_config& cluster, const std::string& id) {
-  capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::NodeCommandReply>();
-  const auto called = call_tokens_api(
-      cluster, {"POST", std::string{tokens_path} + "/" + id + "/revoke", ""}, reply);
-  warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
-  if (called) print_line("revoked {}", id == "all" ? "all tokens" : "the token " + id);
-  return called;
-}
-
-status print_new_token(const cluster_config& cluster, const token_options& options) {
-  const auto authority = options.authority.empty()
-                             ? std::string{}
-                             : create_cluster_authority(options.authority, valid_for_days(365));
-  if (!authority) return authority.error();
-  const auto body = make_json<message::TokenRequest>([&](auto out) {
-    out.setValidSeconds(options.valid_seconds);
-    if (!options.replaces.empty()) out.setReplaces(options.replaces);
-    if (!options.authority.empty()) out.setAuthority(*authority);
-    out.setUses(options.uses);
-    write_names(options.hosts, out.initHosts(static_cast<unsigned>(options.hosts.size())));
-  });
-  capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::TokenReply>();
-  if (auto called = call_tokens_api(cluster, {"POST", std::string{tokens_path}, body}, reply);
-      !called)
-    return called;
-  if (!options.authority.empty())
-    print_line(stderr,
-               "The cluster has a new intermediate authority, valid for one year. {}/ca.key has "
-               "not left this machine.",
-               options.authority);
-  print_line(stderr, "On the new node, pass this token to run --join with --token-file FILE:");
-  print_line("{}", reply.getToken().cStr());
-  return done{};
-}
-
 }  // namespace
 
 result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
@@ -283,7 +216,7 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
 }
 
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
-                                    const config_schema& schema) {
+                                    const config_schema& schema, const warning_sink& warn) {
   auto own = own_settings_of(name, options);
   auto node = own ? read_own_node(*own, schema) : own.error();
   if (!node) return node.error();
@@ -300,17 +233,7 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   join_procedure procedure{std::move(*own), schema, **storage};
   if (const auto prepared = procedure.prepare(options, token_directory); !prepared)
     return prepared.error();
-  return procedure.run(std::chrono::seconds{options.timeout_seconds}, options.warn);
-}
-
-int run_token_command(const cluster_config& cluster, const token_options& options) {
-  if (!cluster.uses_tls() && std::getenv("UNDERSTUDY_TLS") == nullptr)
-    return usage_error(std::string{token_needs_tls_text});
-  const auto outcome = options.lists                 ? print_tokens(cluster)
-                       : options.revokes_all         ? revoke_tokens(cluster, "all")
-                       : !options.revoked_id.empty() ? revoke_tokens(cluster, options.revoked_id)
-                                                     : print_new_token(cluster, options);
-  return outcome ? exit_ok : report_failure(outcome.error().text);
+  return procedure.run(std::chrono::seconds{options.timeout_seconds}, warn);
 }
 
 }  // namespace understudy

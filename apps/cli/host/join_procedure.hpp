@@ -1,10 +1,10 @@
 #pragma once
-/// The option `--join` of the subcommand `run`, and the subcommand `nodes token`.
-/// docs/operate/scaling.md describes both.
+/// Makes a new node a member of a running cluster, for `run --join` and for an embedded node.
+/// docs/operate/scaling.md describes the procedure.
 
 #include <understudy/config.hpp>
 
-#include "apps/cli/commands/common.hpp"
+#include "apps/cli/host/run_options.hpp"
 
 #include <map>
 #include <string>
@@ -22,8 +22,7 @@ struct join_options {
   std::string token_file;
   bool replaces = false;
   bool is_witness = false;
-  int timeout_seconds = 30;           ///< How long to repeat a join that may still succeed.
-  warning_sink warn = print_warning;  ///< Learns why the join takes longer.
+  int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
 };
 
 struct own_settings;
@@ -31,25 +30,10 @@ struct own_settings;
 result<own_settings> own_settings_of(const std::string& name, const join_options& options);
 
 /// Makes the node `name` a member of a cluster, unless its data directory already holds a cluster
-/// view. Blocks.
+/// view. Blocks, and tells `warn` why the join takes longer.
 /// @returns the node's configuration, or one sentence for the operator. The code is invalid_config
 ///   if the operator must change the command or the cluster.
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
-                                    const config_schema& schema);
-
-struct token_options {
-  std::string authority;  ///< The directory of `certs init`, or empty.
-  std::string replaces;   ///< The node whose name the holder may take, or empty.
-  int valid_seconds = 86'400;
-  unsigned uses = 1;
-  std::vector<std::string> hosts;
-  bool lists = false;
-  std::string revoked_id;  ///< The token to revoke, or empty.
-  bool revokes_all = false;
-};
-
-/// Lists or revokes join tokens, or creates one and prints it alone on the last line. `cluster` has
-/// the running nodes. Returns the exit code.
-int run_token_command(const cluster_config& cluster, const token_options& options);
+                                    const config_schema& schema, const warning_sink& warn);
 
 }  // namespace understudy

@@ -1,4 +1,4 @@
-#include "apps/cli/launcher/descriptors.hpp"
+#include "apps/cli/host/descriptors.hpp"
 
 #include "runtime/posix/quiet_thread.hpp"
 

@@ -1,4 +1,4 @@
-#include "apps/cli/commands/node_configuration.hpp"
+#include "apps/cli/host/node_configuration.hpp"
 
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"

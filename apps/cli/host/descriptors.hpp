@@ -1,6 +1,6 @@
 #pragma once
-/// RAII wrappers for the file descriptors that expose signals and timers to poll(). Only the event
-/// loops of the CLI use these classes; nodes do not.
+/// RAII wrappers for the file descriptors that expose signals and timers to poll(). Only the
+/// threads that start and stop nodes use these classes; actors do not.
 ///
 /// Functions that create a descriptor throw std::system_error on failure.
 

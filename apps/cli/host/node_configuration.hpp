@@ -3,11 +3,11 @@
 ///
 /// The file's shared tables and its users file only seed a new cluster. A node that has a stored
 /// view, or reaches a node of the file that has one, takes the shared settings from that view, as a
-/// node that has joined does (join_command.hpp).
+/// node that has joined does (join_procedure.hpp).
 
 #include <understudy/app.hpp>
 
-#include "apps/cli/commands/common.hpp"
+#include "apps/cli/host/run_options.hpp"
 #include "runtime/cluster/received_config.hpp"
 #include "runtime/config/command_line.hpp"
 #include "runtime/posix/live_disk.hpp"
@@ -28,7 +28,7 @@ status check_program_settings(const app& application, const cluster_view& view,
 /// node first asks the other nodes for the newest view, for about 3 s at most.
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
                                            const local_nodes& local, bool asks_peers,
-                                           const warning_sink& warn = print_warning);
+                                           const warning_sink& warn);
 
 /// Returns the settings of `view` with the nodes of the file `listed`. `members` are the local
 /// nodes.

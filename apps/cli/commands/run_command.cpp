@@ -1,0 +1,93 @@
+#include "apps/cli/commands/run_command.hpp"
+
+#include "actors/node/vip_setup.hpp"
+#include "apps/cli/commands/common.hpp"
+#include "apps/cli/host/descriptors.hpp"
+#include "apps/cli/launcher/service_notifier.hpp"
+#include "runtime/config/command_line.hpp"
+#include "runtime/live/output/line_output.hpp"
+
+#include <cstdlib>
+#include <fcntl.h>
+#include <unistd.h>
+
+namespace understudy {
+
+namespace {
+
+/// Stops the nodes on a shutdown signal, such as SIGINT or SIGTERM. A second signal ends the
+/// process immediately, unless it arrives within second_signal_delay of the first. Construct the
+/// owner before any thread starts, because the constructor blocks the process's signals.
+class process_owner final : public node_owner {
+ public:
+  /// `ready_fd` is run_options::ready_fd. If a launcher has passed that descriptor, a second signal
+  /// is ignored, because both systemd and the launcher may send SIGTERM. The launcher uses SIGKILL
+  /// to force an exit.
+  explicit process_owner(int ready_fd) : ready_fd_(ready_fd) {}
+
+  int request_descriptor() const override { return signals_.fd(); }
+  bool take_stop_request(const event_logger& log) override;
+  void on_waiting(const std::string& reason) override { notifier_.report_waiting(reason); }
+  void on_up() override;
+  void on_stopping() override { notifier_.report_stopping(); }
+  void on_stuck() override;
+
+ private:
+  service_notifier notifier_;
+  signal_queue signals_;
+  timer second_signal_timer_;  ///< Started by the first shutdown signal.
+  int ready_fd_;
+  bool is_signalled_ = false;
+};
+
+bool process_owner::take_stop_request(const event_logger& log) {
+  const bool was_signalled = is_signalled_;
+  while (const auto received = signals_.next())
+    if (!received->requests_shutdown)
+      log(ignored_signal_text(received->number));
+    else if (!std::exchange(is_signalled_, true))
+      second_signal_timer_.arm(second_signal_delay);
+    else if (ready_fd_ < 0 && second_signal_timer_.expired())
+      std::_Exit(exit_failed);
+  return is_signalled_ && !was_signalled;
+}
+
+void process_owner::on_up() {
+  notifier_.report_ready();
+  if (ready_fd_ < 0) return;
+  line_output::shared({})->flush();  // The launcher must see the log lines before the ready byte.
+  [[maybe_unused]] auto written = write(ready_fd_, "1", 1);
+  // The number stays taken, because the program may start again with the same arguments.
+  const owned_socket null{::open("/dev/null", O_WRONLY | O_CLOEXEC)};
+  ::dup2(null.get(), ready_fd_);
+}
+
+void process_owner::on_stuck() {
+  std::_Exit(exit_failed);
+}
+
+}  // namespace
+
+int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
+                        const run_options& options) {
+  if (!options.node.empty() && config.find_node(options.node) == nullptr)
+    return usage_error(unknown_node_message(config, options.node));
+  if (options.node.empty())
+    if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
+  for (const auto& service : config.services)
+    if (service.addresses && options.processes > 1)
+      return usage_error("the virtual addresses of " + service.name +
+                         " need one process per network interface; run without --processes");
+  if (options.processes > 1 && config.find_node(options.node)->is_witness)
+    return usage_error("a witness stores no records and needs one process; omit --processes");
+  process_owner owner{options.ready_fd};
+  const auto code = run_owned_nodes(owner, assemble, config, options);
+  return code ? *code : report_failure(code.error().text);
+}
+
+int run_nodes(const app_factory& make_app, const cluster_config& config,
+              const run_options& options) {
+  return run_assembled_nodes(assemble_app(make_app, config, options), config, options);
+}
+
+}  // namespace understudy

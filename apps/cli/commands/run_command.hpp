@@ -1,0 +1,17 @@
+#pragma once
+/// The subcommand `run`, in which the nodes own the process, with its signals and its exit code.
+
+#include "apps/cli/host/node_runner.hpp"
+
+namespace understudy {
+
+/// Runs nodes in this process until a shutdown signal arrives or a node fails permanently.
+/// @returns the exit code of the process.
+int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
+                        const run_options& options);
+
+/// Like run_assembled_nodes(), for nodes that run an `app`.
+int run_nodes(const app_factory& make_app, const cluster_config& config,
+              const run_options& options);
+
+}  // namespace understudy

@@ -35,11 +35,6 @@ struct rejection {
   std::string code = {};  ///< See rejected::code().
 };
 
-/// Makes execute() reject a request as overloaded, so that the client retries later.
-struct overload_error : rejected {
-  using rejected::rejected;
-};
-
 /// Makes execute() reject a request with the reason unknownField.
 struct unknown_field_error : rejected {
   using rejected::rejected;
@@ -52,15 +47,6 @@ struct inner_rejection : rejected {
       : rejected(cause.text, cause.code), reason(cause.reason) {}
   message::Reason reason;
 };
-
-/// Makes execute() reject a request with the reason notReadOnly.
-struct not_read_only_error : rejected {
-  using rejected::rejected;
-};
-
-/// The rejection text for a request that was sent as a read but may change records.
-inline constexpr const char* not_a_read_text =
-    "this request may change something: leave out `reads`";
 
 /// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
 /// (unknown_fields.hpp).

@@ -1,7 +1,5 @@
 #include "runtime/service/request_budget.hpp"
 
-#include "runtime/service/execute.hpp"
-
 #include <fmt/format.h>
 
 #include <utility>

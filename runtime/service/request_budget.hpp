@@ -12,17 +12,29 @@
 /// same exception. A handler that catches the exception therefore makes no progress, and run()
 /// still fails.
 
+#include <understudy/service.hpp>
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <string>
 
-namespace capnp {
-class MessageBuilder;
-}
-
 namespace understudy {
+
+/// Makes execute() reject a request as overloaded, so that the client retries later.
+struct overload_error : rejected {
+  using rejected::rejected;
+};
+
+/// Makes execute() reject a request with the reason notReadOnly.
+struct not_read_only_error : rejected {
+  using rejected::rejected;
+};
+
+/// The rejection text for a request that was sent as a read but may change records.
+inline constexpr const char* not_a_read_text =
+    "this request may change something: leave out `reads`";
 
 /// The handler time after which a slice ends. A handler that has started is never interrupted.
 inline constexpr std::chrono::milliseconds slice_time{5};

@@ -2,9 +2,10 @@
 
 #include <understudy/lab.hpp>
 
-#include "apps/cli/commands/commands.hpp"
+#include "apps/cli/host/run_options.hpp"
 #include "apps/lab/compare/report/html_report.hpp"
 #include "apps/lab/compare/report/text_report.hpp"
+#include "runtime/printable.hpp"
 #include "runtime/simulation/faults/plan_duration.hpp"
 #include "runtime/simulation/simulation_failure.hpp"
 
@@ -182,9 +183,11 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
     try {
       exit_code = run_and_report(*args, spec);
     } catch (const std::invalid_argument& e) {
-      exit_code = usage_error(e.what());
+      std::cerr << printable(e.what()) << '\n';
+      exit_code = exit_usage;
     } catch (const std::exception& e) {
-      exit_code = report_failure(e.what());
+      std::cerr << printable(e.what()) << '\n';
+      exit_code = exit_failed;
     }
   });
 }
